@@ -168,7 +168,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 /// Runs one of the etcd programs that this binary replaces, if `name` is one of them.
 fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
     match name {
-        "etcd" => Some(serve::run(args)),
+        "etcd" => Some(serve::run(serve::Program::Etcd, args)),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
         "etcdutl" => Some(read_tool(args, etcdutl::Cli::run).unwrap_or_else(|error| error.report())),
         "benchmark" => Some(not_built(name).report()),
@@ -191,7 +191,7 @@ fn quorate(args: &[OsString]) -> ExitCode {
 /// Runs one of [`TOOLS`].
 fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
     let done = match name {
-        "serve" => return serve::run(args),
+        "serve" => return serve::run(serve::Program::Quorate, args),
         "bench" => read_tool(args, bench::Cli::run),
         "sim" => read_tool(args, sim::Cli::run),
         "cert" => read_tool(args, cert::Cli::run),

@@ -22,9 +22,14 @@ pub fn now() -> Instant {
 
 /// Returns the wall-clock time in milliseconds since 1970; 0 if the clock is set to an earlier
 /// date.
-#[expect(clippy::disallowed_methods, reason = "the one place of core that reads the wall clock")]
 pub fn unix_millis() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
+    wall_time().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
+}
+
+/// Reads the wall clock.
+#[expect(clippy::disallowed_methods, reason = "the one place of core that reads the wall clock")]
+pub fn wall_time() -> SystemTime {
+    SystemTime::now()
 }
 
 /// A source of time that can also wait.

@@ -178,6 +178,8 @@ pub struct ServerConfig {
     pub initial_corrupt_check: bool,
     /// Record the latency of every gRPC call.
     pub metrics_extensive: bool,
+    /// `None` sends no traces.
+    pub tracing: Option<TracingConfig>,
     pub auth: AuthConfig,
     /// Command line of the process for `/debug/vars`, without secrets.
     pub command_line: Vec<String>,
@@ -233,6 +235,43 @@ pub enum AutoCompaction {
     Revision(i64),
 }
 
+/// Where traces are sent, and under which name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TracingConfig {
+    /// Host and port of an OpenTelemetry collector.
+    pub address: String,
+    pub service_name: String,
+    /// May be empty.
+    pub instance_id: String,
+    /// How many of a million calls are traced, if their clients do not decide it.
+    pub samples_per_million: u32,
+}
+
+/// The lowest level of events that are logged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogLevel {
+    Debug,
+    Info,
+    Warn,
+    Error,
+    /// Only events that end the server.
+    Fatal,
+}
+
+impl LogLevel {
+    /// Parses the names that etcd's versions have for the levels, in any case.
+    pub fn parse(name: &str) -> Option<Self> {
+        Some(match name.to_ascii_lowercase().as_str() {
+            "debug" | "trace" => Self::Debug,
+            "info" | "notice" => Self::Info,
+            "warn" | "warning" => Self::Warn,
+            "error" => Self::Error,
+            "fatal" | "panic" | "critical" => Self::Fatal,
+            _ => return None,
+        })
+    }
+}
+
 impl Default for ServerConfig {
     /// etcd's defaults; the listeners are on `localhost`.
     fn default() -> Self {
@@ -283,6 +322,7 @@ impl Default for ServerConfig {
             initial_corrupt_check: false,
             lease_checkpoint: true,
             metrics_extensive: false,
+            tracing: None,
             auth: AuthConfig::default(),
             command_line: Vec::new(),
         }

@@ -15,8 +15,8 @@ pub const TXN_OPS_MAX: usize = 128;
 /// Largest TTL of a lease, in seconds. Source: etcd 3.7.
 pub const LEASE_TTL_SECS_MAX: i64 = 9_000_000_000;
 /// Committed entries that are not applied yet. Above this, requests fail with "too many requests".
-/// Source: etcd 3.7.
-pub const APPLY_BACKLOG_MAX: u64 = 5000;
+/// Writes of clients wait for capacity long before, so only a member that is far behind reaches it.
+pub const APPLY_BACKLOG_MAX: u64 = 50_000;
 /// Length of a Raft tick. Source: etcd's `--heartbeat-interval`.
 pub const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election starts. Source: etcd's `--election-timeout`.

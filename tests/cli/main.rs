@@ -41,6 +41,7 @@ mod lifecycle;
 mod locks;
 mod member_commands;
 mod migration;
+mod monitoring;
 mod networks;
 mod quota;
 mod recover;

@@ -11,14 +11,14 @@ use super::{
     discovery::{self, DiscoveryFlagError},
     flag::State,
     gates,
-    logging::{Format, Level, LogConfig, Output, Rotation},
+    logging::{Format, LogConfig, Output, Rotation},
     settings::{Settings, Source},
     tls::{self, TlsFlagError},
     urls::{self, UrlError},
     users::{self, UserFlagError},
 };
 use crate::core::{
-    config::{AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, ServerConfig},
+    config::{AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel, ServerConfig, TracingConfig},
     security::tls::TlsSettings,
 };
 
@@ -128,13 +128,7 @@ pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
     } else {
         None
     };
-    let level = match settings.text("log-level").as_str() {
-        "debug" => Level::Debug,
-        "info" => Level::Info,
-        "warn" => Level::Warn,
-        "error" => Level::Error,
-        _ => Level::Fatal,
-    };
+    let level = LogLevel::parse(&settings.text("log-level")).expect("the flag takes only names of levels");
     let format = if settings.text("log-format") == "console" { Format::Console } else { Format::Json };
     Ok(LogConfig { level, format, outputs, rotation })
 }
@@ -214,11 +208,28 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
         lease_checkpoint: gates.lease_checkpoint,
         initial_corrupt_check: gates.initial_corrupt_check,
         metrics_extensive: settings.text("metrics") == "extensive",
+        tracing: tracing(settings)?,
         auth: users::auth_config(settings, warnings)?,
         // Secrets in it are already replaced.
         command_line: settings.command_line.clone(),
         name,
     })
+}
+
+fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
+    if !settings.bool("enable-distributed-tracing") {
+        return Ok(None);
+    }
+    let address = settings.text("distributed-tracing-address");
+    if !address.parse::<http::uri::Authority>().is_ok_and(|address| address.port().is_some()) {
+        return Err(ConfigError::Refused { flag: "distributed-tracing-address", why: "it must have the form HOST:PORT" });
+    }
+    Ok(Some(TracingConfig {
+        address,
+        service_name: settings.text("distributed-tracing-service-name"),
+        instance_id: settings.text("distributed-tracing-instance-id"),
+        samples_per_million: u32::try_from(settings.number("distributed-tracing-sampling-rate")).expect("at most a million"),
+    }))
 }
 
 /// Refuses flags that are empty, zero or missing although the server needs them.
@@ -514,7 +525,6 @@ mod tests {
     fn flags_that_cannot_affect_data_are_never_refused() {
         for (flag, why) in [
             ("--enable-pprof", "profiling over HTTP is not built yet"),
-            ("--enable-distributed-tracing", "distributed tracing is not built yet"),
             ("--memory-mlock", "locking memory is not built yet"),
             ("--snapshot-count=500", "the log makes writes durable, and the state is written later in large batches"),
             ("--compaction-batch-limit=5", "compaction always works in small steps beside the requests"),

@@ -1,7 +1,7 @@
 //! The definition of a flag: name, kind, default, key in the configuration file, and whether it
 //! works here.
 //!
-//! [`super::table`] lists all flags. Parsing, environment variables, the configuration file, the
+//! [`super::flags`] lists all flags. Parsing, environment variables, the configuration file, the
 //! help text and the clap command are made from that one list.
 
 use super::{

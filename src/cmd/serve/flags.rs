@@ -264,8 +264,6 @@ const SECURITY: &[Flag] = &[
     ),
 ];
 
-const TRACING: &str = "distributed tracing is not built yet";
-
 const MONITORING: &[Flag] = &[
     Flag::new("enable-pprof", Kind::Bool, "false", "Serve profiles under /debug/pprof/")
         .no_effect("profiling over HTTP is not built yet"),
@@ -284,7 +282,12 @@ const MONITORING: &[Flag] = &[
         "info",
         "Leave out log lines below this level",
     ),
-    Flag::new("log-format", Kind::Choice(&["json", "console"]), "json", "Choose the form of log lines"),
+    Flag::new(
+        "log-format",
+        Kind::Choice(&["json", "console"]),
+        "json",
+        "Choose the form of log lines; without this flag, `quorate serve` writes plain text to a terminal",
+    ),
     Flag::new(
         "enable-log-rotation",
         Kind::Bool,
@@ -299,17 +302,16 @@ const MONITORING: &[Flag] = &[
     ),
     Flag::new("warning-unary-request-duration", Kind::Duration, "300ms", "Log requests that take longer"),
     Flag::new("warning-apply-duration", Kind::Duration, "100ms", "Log requests that take longer to apply"),
-    Flag::new("enable-distributed-tracing", Kind::Bool, "false", "Send traces to a collector").no_effect(TRACING),
-    Flag::new("distributed-tracing-address", Kind::Text, "localhost:4317", "Send traces to this address").no_effect(TRACING),
-    Flag::new("distributed-tracing-service-name", Kind::Text, "etcd", "Send traces under this service name").no_effect(TRACING),
-    Flag::new("distributed-tracing-instance-id", Kind::Text, "", "Send traces under this instance id").no_effect(TRACING),
+    Flag::new("enable-distributed-tracing", Kind::Bool, "false", "Send traces to a collector"),
+    Flag::new("distributed-tracing-address", Kind::Text, "localhost:4317", "Send traces to this address"),
+    Flag::new("distributed-tracing-service-name", Kind::Text, "etcd", "Send traces under this service name"),
+    Flag::new("distributed-tracing-instance-id", Kind::Text, "", "Send traces under this instance id"),
     Flag::new(
         "distributed-tracing-sampling-rate",
         Kind::Number { min: 0, max: 1_000_000 },
         "0",
         "Send this many traces of a million requests",
-    )
-    .no_effect(TRACING),
+    ),
 ];
 
 const BEHAVIOUR: &[Flag] = &[

@@ -1,4 +1,4 @@
-//! The help text and the clap command, both made from [`super::table`].
+//! The help text and the clap command, both made from [`super::flags`].
 
 use std::fmt::Write;
 

@@ -6,7 +6,7 @@
 //! file       YAML ─────────┘                 └─────► LogConfig ────► logging
 //! ```
 //!
-//! - [`table`] lists every flag once, [`flag`] says what a flag is, [`help`] prints them.
+//! - [`flags`] lists every flag once, [`flag`] says what a flag is, [`help`] prints them.
 //! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`], [`urls`] and
 //!   [`gates`] for their groups of flags.
 //! - [`signals`] stops the server, [`notify`] reports to systemd that it is ready.
@@ -31,17 +31,30 @@ pub(super) mod urls;
 mod users;
 mod version;
 
-use std::{ffi::OsString, io::Write, path::Path, process::ExitCode};
+use std::{
+    ffi::OsString,
+    io::{IsTerminal, Write},
+    path::Path,
+    process::ExitCode,
+    sync::Arc,
+};
 
 pub(super) use config::initial_cluster;
 pub use help::command;
-use logging::LogConfig;
+use logging::{Format, LogConfig, Output};
 use settings::{Request, Settings};
 
 use crate::core::{limits, startup};
 
+/// The name under which the server was started.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Program {
+    Quorate,
+    Etcd,
+}
+
 /// Runs a server with the arguments after the program's or subcommand's name.
-pub fn run(args: &[OsString]) -> ExitCode {
+pub fn run(program: Program, args: &[OsString]) -> ExitCode {
     let (settings, request) = match Settings::from_args(args) {
         Ok(read) => read,
         Err(error) => return error.hint(help::USAGE).report(),
@@ -52,7 +65,7 @@ pub fn run(args: &[OsString]) -> ExitCode {
     if settings.bool("version") {
         return print(&version::text());
     }
-    match start(settings) {
+    match start(program, settings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // The log may go to a file, and may be the cause of the failure. So the error is also
@@ -64,11 +77,15 @@ pub fn run(args: &[OsString]) -> ExitCode {
     }
 }
 
-fn start(mut settings: Settings) -> anyhow::Result<()> {
+fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     let read = add_other_sources(&mut settings);
     // An error in the settings is logged too, with the default log configuration.
     let log = if read.is_ok() { config::log_config(&settings) } else { Ok(LogConfig::default()) };
-    logging::install(log.as_ref().unwrap_or(&LogConfig::default()))?;
+    let mut in_effect = log.clone().unwrap_or_default();
+    if program == Program::Quorate && settings.source("log-format").is_none() && in_effect.outputs.iter().all(is_terminal) {
+        in_effect.format = Format::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
+    }
+    let set_log_level = Arc::new(logging::install(&in_effect)?);
     let mut warnings = read?;
     log?;
     let server = config::server_config(&settings, &mut warnings);
@@ -85,8 +102,16 @@ fn start(mut settings: Settings) -> anyhow::Result<()> {
     );
     let stop = startup::Stop::new();
     signals::watch(stop.clone())?;
-    startup::run(server, stop, Box::new(notify::notify_ready))?;
+    startup::run(server, stop, startup::Hooks { ready: notify::notify_ready, set_log_level })?;
     Ok(())
+}
+
+fn is_terminal(output: &Output) -> bool {
+    match output {
+        Output::Stderr => std::io::stderr().is_terminal(),
+        Output::Stdout => std::io::stdout().is_terminal(),
+        Output::File(_) => false,
+    }
 }
 
 /// Reads the configuration file, if one is given, or else the environment. Returns warnings.

@@ -13,7 +13,7 @@ use tonic::Status;
 use super::{credentials::RequestCredentials, error::ApiError};
 use crate::core::{
     security::{audit::Change, users::Caller},
-    server::{ServerHandle, Unavailable},
+    server::{ServerHandle, Stages, Unavailable},
     state::{
         apply::{Command, Reply},
         refusal::Refusal,
@@ -37,7 +37,7 @@ pub async fn propose<Q>(
     let checked = check(&request).await;
     let command = to_command(request);
     if server.auth().audit().is_none() {
-        return Ok(server.propose_for(&checked?.author, command).await?);
+        return Ok(server.propose_for(&checked?.author, credentials.writes(), command).await?);
     }
     let caller = match checked {
         Ok(caller) => caller,
@@ -48,10 +48,10 @@ pub async fn propose<Q>(
             return Err(refused);
         }
     };
-    let server = server.clone();
+    let (server, credentials) = (server.clone(), credentials.clone());
     let proposing = async move {
         // Cheap: keys and values are shared.
-        let outcome = server.propose_for(&caller.author, command.clone()).await;
+        let outcome = server.propose_for(&caller.author, credentials.writes(), command.clone()).await;
         let (change, verdict) = match &outcome {
             Ok(Ok(reply)) => (Change::done(&command, reply), "ok".into()),
             Ok(Err(refusal)) => (Change::of_command(&command), ApiError::from(*refusal).code_and_text().1.into()),
@@ -62,7 +62,7 @@ pub async fn propose<Q>(
         }
         outcome
     };
-    Ok(tokio::spawn(proposing).await.unwrap_or(Err(Unavailable::StoppedInProgress))?)
+    Ok(tokio::spawn(Stages::current().record(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))?)
 }
 
 /// Text in the audit log for a command without a result. Most of these may still be applied.
@@ -97,7 +97,9 @@ pub async fn run<T: Send + 'static>(
         }
         done
     };
-    tokio::spawn(working).await.unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
+    tokio::spawn(Stages::current().record(working))
+        .await
+        .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
 }
 
 /// Runs a check that comes before [`propose`] or [`run`], and returns its result.

@@ -11,7 +11,7 @@ use crate::core::{
         tls::PeerCertificate,
         users::{Caller, Source},
     },
-    server::{ReadShare, login::Credentials},
+    server::{ReadShare, WriteQueue, login::Credentials},
     state::{
         auth::{AuthStore, Author},
         refusal::AuthRefusal,
@@ -91,6 +91,11 @@ impl RequestCredentials {
     /// The connection's part of the long reads.
     pub fn reads(&self) -> Option<&ReadShare> {
         self.usage().map(|usage| usage.reads())
+    }
+
+    /// The connection's writes that wait for capacity.
+    pub fn writes(&self) -> Option<&WriteQueue> {
+        self.usage().map(|usage| usage.writes())
     }
 
     /// The client's address as failed logins are counted.

@@ -1,7 +1,11 @@
 //! Provides the data for the HTTP health checks and metrics.
 
-use bytes::Bytes;
+use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use super::error::read_fault;
 use crate::core::{
     key_range::KeyRange,
     server::{ServerHandle, metrics::Metrics, watch_loop::WatchHandle},
@@ -13,17 +17,22 @@ use crate::core::{
     transport::http::{AlarmKind, FactFuture, HealthFacts},
 };
 
+/// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.
+const COUNT_KEYS_WITHIN: Duration = Duration::from_millis(500);
+
 /// Health and metrics of the running server.
 pub struct ServerHealth {
     server: ServerHandle,
     watch: WatchHandle,
     /// Whether the client port is open.
     serves_clients: tokio::sync::watch::Receiver<bool>,
+    /// Locked while keys are counted.
+    counting: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ServerHealth {
     pub fn new(server: ServerHandle, watch: WatchHandle, serves_clients: tokio::sync::watch::Receiver<bool>) -> Self {
-        Self { server, watch, serves_clients }
+        Self { server, watch, serves_clients, counting: Arc::default() }
     }
 
     fn read(&self) -> Result<(), String> {
@@ -84,8 +93,35 @@ impl HealthFacts for ServerHealth {
         })
         .to_string()
     }
-    fn refresh(&self, metrics: &Metrics) {
+
+    fn refresh<'a>(&'a self, metrics: &'a Metrics) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            self.count_keys().await;
+            self.set_gauges(metrics);
+        })
+    }
+}
+
+impl ServerHealth {
+    async fn count_keys(&self) {
+        let Ok(counting) = Arc::clone(&self.counting).try_lock_owned() else { return };
+        let server = self.server.clone();
+        let counted = tokio::task::spawn_blocking(move || {
+            let _counting = counting;
+            match server.store().count_keys().map_err(|error| read_fault(&server, error)) {
+                Ok(Some(keys)) => server.metrics().keys.set(keys),
+                Ok(None) => {}
+                Err(status) => tracing::warn!(error = status.message(), "cannot count the keys"),
+            }
+        });
+        // The count continues after the timeout.
+        let _ = tokio::time::timeout(COUNT_KEYS_WITHIN, counted).await;
+    }
+
+    fn set_gauges(&self, metrics: &Metrics) {
         let server = &self.server;
+        let peers = server.members().into_iter().map(|member| (member.id, server.transport().active_since(member.id).is_some()));
+        metrics.set_peers(server.identity().member_id, peers);
         let status = server.node().status();
         metrics.has_leader.set(i64::from(status.leader != 0));
         metrics.is_leader.set(i64::from(server.is_leader()));
@@ -93,11 +129,13 @@ impl HealthFacts for ServerHealth {
         metrics.proposals_committed.set(status.committed.cast_signed());
         metrics.proposals_applied.set(server.progress().index().cast_signed());
         metrics.proposals_pending.set(server.pending_requests().len() as i64);
+        metrics.writes_waiting.set(server.waiting_writes() as i64);
         metrics.current_revision.set(server.store().current_revision());
         metrics.auth_revision.set(server.state().auth.revision().cast_signed());
         metrics.compact_revision.set(server.store().compact_revision());
         let watching = self.watch.facts();
         metrics.watch_streams.set(watching.streams as i64);
+        metrics.pending_events.set(self.watch.queued_responses() as i64);
         metrics.watchers.set(watching.watchers as i64);
         metrics.slow_watchers.set(watching.slow_watchers as i64);
         // If two clients fetch metrics at the same time, a few events may be counted twice.
@@ -105,6 +143,7 @@ impl HealthFacts for ServerHealth {
         let sizes = server.flush().disk_sizes();
         metrics.db_size.set(sizes.allocated.cast_signed());
         metrics.db_size_in_use.set(sizes.in_use.cast_signed());
+        metrics.db_open_read_transactions.set(server.store().backend().state().durable.open_snapshots() as i64);
         metrics.quota_backend_bytes.set(server.limits().quota_bytes);
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));

@@ -3,6 +3,7 @@
 //! | path | service |
 //! |---|---|
 //! | `/v3/`, `/v3beta/`, `/openapi.json` | [`gateway`](super::gateway): the client API as JSON |
+//! | `/config/local/log` | [`LogLevelService`] |
 //! | other | [`HttpService`]: health, metrics and versions |
 
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use http::{
     header::{ORIGIN, UPGRADE},
 };
 
-use super::gateway::Gateway;
+use super::{gateway::Gateway, log_level::LogLevelService};
 use crate::core::transport::{
     http::{Body, HttpHandler, HttpService, failure},
     listener::BoxError,
@@ -26,6 +27,8 @@ pub struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
     pub gateway: Option<Gateway>,
+    /// `None` on the port for metrics.
+    pub log_level: Option<LogLevelService>,
     pub origins: Arc<AllowedOrigins>,
 }
 
@@ -43,6 +46,8 @@ where
         {
             // Browsers send WebSockets and simple requests without asking first.
             failure(StatusCode::FORBIDDEN, "scripts of this web page may not use the server; see --cors")
+        } else if let Some(log_level) = self.log_level.filter(|_| request.uri().path() == LogLevelService::PATH) {
+            log_level.answer(request).await
         } else {
             match self.gateway {
                 Some(gateway) if Gateway::serves(request.uri().path()) => gateway.answer(request).await,

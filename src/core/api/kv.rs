@@ -37,7 +37,7 @@ use super::{
 use crate::core::{
     key_range::KeyRange,
     limits,
-    server::{ReadShare, ServerHandle},
+    server::{ReadShare, ServerHandle, Stage},
     state::{
         apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
         mvcc::{RangeBudget, fits_in_budget},
@@ -122,6 +122,7 @@ where
         let answer = async {
             check_metadata(&server, &head.headers)?;
             let request = read_message(&head.headers, body, message_bytes_max(&server), inline_max).await?;
+            Stage::Check.begin();
             let credentials = RequestCredentials::of(&server, &head.headers, &head.extensions);
             call(server, credentials, request).await
         };
@@ -235,7 +236,8 @@ async fn reserved_txn(
     request: TxnRequest,
 ) -> Result<Reserved<TxnResponse>, Status> {
     if reads_only(&request) {
-        return read_txn(server, credentials, request).await;
+        let timer = server.metrics().time_request("ReadonlyTxn");
+        return read_txn(&server, credentials, request).await.inspect(|_| timer.succeeded());
     }
     let check = async |request: &TxnRequest| {
         validate::txn(request, server.limits().txn_ops_max)?;
@@ -308,7 +310,7 @@ fn missing_reply(reply: &Reply) -> Status {
 /// It is linearizable unless all of its ranges are serializable. A transaction without operations
 /// counts as serializable. Source: etcd 3.7.
 async fn read_txn(
-    server: ServerHandle,
+    server: &ServerHandle,
     credentials: RequestCredentials,
     request: TxnRequest,
 ) -> Result<Reserved<TxnResponse>, Status> {
@@ -322,7 +324,9 @@ async fn read_txn(
         server.linearizable().await?;
     }
     let caller =
-        credentials.authorize(&server, |auth, author| auth.check_txn(author, &request, &server.state().lessor.read())).await?;
+        credentials.authorize(server, |auth, author| auth.check_txn(author, &request, &server.state().lessor.read())).await?;
+    Stage::Read.begin();
+    server.metrics().txn.inc();
     let ops = request.compare.len() + request.success.len() + request.failure.len();
     let is_short = ops <= INLINE_OPS_MAX && request.compare.iter().all(|compare| compare.range_end.is_empty());
     let on_thread = server.clone();
@@ -354,8 +358,10 @@ async fn read_txn(
     }
     let too_much = || Status::resource_exhausted(format!("quorate: the transaction is refused: {RESPONSE_TOO_LARGE}"));
     let reply = reply.ok_or_else(too_much)?;
-    check_auth_unchanged(&server, &caller)?;
-    Ok(Reserved(TxnResponse::new(header::at(&server, reply.revision), reply), reservation))
+    check_auth_unchanged(server, &caller)?;
+    server.metrics().range.inc_by(reply.replies.len() as u64);
+    Stage::Respond.begin();
+    Ok(Reserved(TxnResponse::new(header::at(server, reply.revision), reply), reservation))
 }
 
 fn reads_only(request: &TxnRequest) -> bool {

@@ -156,6 +156,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         credentials.require_root(&self.server).await?;
         let server = self.server.clone();
         let hash = run_blocking(move || {
+            let _timer = server.metrics().hash_duration.start_timer();
             let hashed = hash_state(server.store()).map_err(|error| read_fault(&server, error))?;
             Ok(hashed.map_err(Refusal::from)?)
         })
@@ -172,6 +173,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: revision }));
         }
         let hash = run_blocking(move || {
+            let _timer = server.metrics().hash_rev_duration.start_timer();
             let hashed = hash_kv(server.store(), revision).map_err(|error| read_fault(&server, error))?;
             Ok(hashed.map_err(Refusal::from)?)
         })

@@ -4,13 +4,14 @@ use http::HeaderMap;
 use tonic::{Request, Status};
 
 use super::{credentials::RequestCredentials, error::ApiError, leader_loss::requires_leader};
-use crate::core::server::ServerHandle;
+use crate::core::server::{ServerHandle, Stage};
 
 /// Checks the metadata of a request, and splits it into credentials and message.
 ///
 /// # Errors
 /// Same as [`check_metadata`].
 pub fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(RequestCredentials, Q), Status> {
+    Stage::Check.begin();
     check_metadata(server, request.metadata().as_ref())?;
     let credentials = RequestCredentials::of(server, request.metadata().as_ref(), request.extensions());
     Ok((credentials, request.into_inner()))

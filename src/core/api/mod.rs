@@ -41,6 +41,7 @@ pub mod http_router;
 pub mod kv;
 pub mod leader_loss;
 pub mod lease;
+pub mod log_level;
 pub mod maintenance;
 pub mod metadata;
 pub mod migration;

@@ -20,7 +20,7 @@ use super::{
     validate,
 };
 use crate::core::{
-    server::{PinnedRecords, ReadShare, Reservation, ServerHandle},
+    server::{PinnedRecords, ReadShare, Reservation, ServerHandle, Stage},
     state::{
         apply::{RangeReply, range_options},
         auth::{AuthStore, Author},
@@ -109,6 +109,7 @@ async fn find(
     may_split: bool,
 ) -> Result<(Found, Reservation), Status> {
     validate::range(&request)?;
+    let request_timer = server.metrics().time_request("Range");
     let may_read = |auth: &AuthStore, author: &Author| auth.check_range(author, &request.key, &request.range_end);
     if !request.serializable {
         if server.is_learner() {
@@ -118,13 +119,18 @@ async fn find(
     }
     server.admit_short_read().await?;
     let caller = credentials.authorize(server, may_read).await?;
+    Stage::Read.begin();
+    let read_timer = server.metrics().time_range();
     let inline = if request.range_end.is_empty() { RangeBudget::UNLIMITED } else { INLINE_READ };
     let mut reservation = server.response_budget().reservation();
     let found = match read(server, &request, inline, &mut reservation, false)? {
         Some(found) => found,
         None => read_long(server, request, &mut reservation, credentials.reads(), may_split).await?,
     };
+    read_timer.succeeded();
     check_auth_unchanged(server, &caller)?;
+    request_timer.succeeded();
+    Stage::Respond.begin();
     Ok((found, reservation))
 }
 

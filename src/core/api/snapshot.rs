@@ -73,6 +73,7 @@ pub async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     let on_thread = server.clone();
     let sending = move || {
         let _slot: SemaphorePermit<'_> = slot;
+        let _timer = on_thread.metrics().backend_snapshot_duration.start_timer();
         let sent =
             Blobs::new(&on_thread, messages).map_err(EtcdFileError::from).and_then(|blobs| send_file(disk.as_ref(), blobs));
         if let Err(error) = sent {

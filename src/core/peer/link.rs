@@ -8,6 +8,7 @@
 //! its client has given up.
 
 use std::{
+    convert::Infallible,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -23,7 +24,7 @@ use tonic::Streaming;
 use tracing::{debug, info, warn};
 
 use super::{
-    Inbound,
+    Inbound, LinkEvent,
     connectivity::{Connectivity, Side},
     dial::{Caller, Client, DialError, Dialled, Removal, causes, dial},
     limits::{
@@ -35,6 +36,9 @@ use super::{
     repeated_warnings::WarningLimiter,
 };
 use crate::core::clock;
+
+/// How often the time to a peer and back is measured.
+const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Another member and the state of the links to it.
 pub struct Peer {
@@ -159,12 +163,15 @@ pub async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inb
             Ok((client, responses)) => {
                 let since = clock::now();
                 inbound.directories_compared(peer.id, Ok(()));
-                on_connected(&peer, stream, client);
-                let (reason, removal) = receive_responses(responses, &peer, stream, &*inbound).await;
+                on_connected(&peer, stream, client.clone());
+                let (reason, removal) = tokio::select! {
+                    ended = receive_responses(responses, &peer, stream, &*inbound) => ended,
+                    never = measure_round_trips(client, peer.id, &*inbound), if stream == Route::Control => match never {},
+                };
                 if let Some(Removal { by_voter }) = removal {
                     inbound.removal_reported(peer.id, by_voter);
                 }
-                on_lost(&peer, stream, &reason);
+                on_lost(&peer, stream, &reason, &*inbound);
                 if since.elapsed() >= LINK_STABLE_AFTER {
                     pause = RETRY_PAUSE_MIN;
                 }
@@ -235,6 +242,18 @@ async fn receive_responses(
     }
 }
 
+/// Measures the time to a peer and back, with a call that needs neither its disk nor consensus.
+async fn measure_round_trips(mut client: Client, peer: u64, inbound: &dyn Inbound) -> Infallible {
+    loop {
+        let sent = clock::now();
+        // If the connection is broken, its stream ends too, which is reported.
+        if client.cluster_information(wire::ClusterQuery::default()).await.is_ok() {
+            inbound.link_event(peer, LinkEvent::RoundTrip(sent.elapsed()));
+        }
+        tokio::time::sleep(ROUND_TRIP_INTERVAL).await;
+    }
+}
+
 fn on_connected(peer: &Peer, stream: Route, client: Client) {
     if stream == Route::Control {
         peer.client.store(Some(Arc::new(client)));
@@ -244,9 +263,10 @@ fn on_connected(peer: &Peer, stream: Route, client: Client) {
     }
 }
 
-fn on_lost(peer: &Peer, stream: Route, reason: &str) {
+fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
     if stream == Route::Control {
         peer.client.store(None);
+        inbound.link_event(peer.id, LinkEvent::Disconnected);
     }
     if peer.connectivity.link_down(stream, Side::Own) {
         info!(peer = %format_args!("{:x}", peer.id), ?stream, reason, "lost the connection to a peer");

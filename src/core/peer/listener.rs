@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap, transpo
 use tracing::{debug, warn};
 
 use super::{
-    Inbound,
+    Inbound, LinkEvent,
     accept::{Incoming, PeerListener},
     dial::Removal,
     directories::CompareError,
@@ -348,6 +348,7 @@ impl Stream for MessageStream {
                 }
                 Some(Err(status)) => {
                     debug!(peer = %format_args!("{:x}", self.from), reason = status.message(), "a stream from a peer broke");
+                    self.inbound.link_event(self.from, LinkEvent::ReceiveFailed);
                     return Poll::Ready(Some(Err(status)));
                 }
                 None => return Poll::Ready(None),

@@ -93,6 +93,8 @@ pub trait Inbound: Send + Sync + 'static {
     fn snapshot_sent(&self, member: u64, ok: bool);
     /// Called when a snapshot transfer to or from this member begins or ends.
     fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent);
+    /// Called for each event on the links to this member.
+    fn link_event(&self, member: u64, event: LinkEvent);
     /// Creates a file for a snapshot that is about to be received. May block.
     ///
     /// Returns `None` while another snapshot is being received, or while the member is stopping.
@@ -135,6 +137,17 @@ pub trait LeaderLink: Send + Sync + 'static {
 
 /// The leader's response, or a tonic status that is returned to the client unchanged.
 pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>> + Send>>;
+
+/// An event on the links to a member, for metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkEvent {
+    Sent { bytes: usize },
+    Received { bytes: usize },
+    SendFailed,
+    ReceiveFailed,
+    Disconnected,
+    RoundTrip(Duration),
+}
 
 /// An event of a snapshot transfer, for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

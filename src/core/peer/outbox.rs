@@ -12,12 +12,13 @@ use std::{
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use prost::Message;
 use quorate_proto::peer as wire;
 use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
 
 use super::{
-    Inbound, SnapshotSource, Transport,
+    Inbound, LinkEvent, SnapshotSource, Transport,
     dial::Caller,
     directories::Directories,
     introduction::Ids,
@@ -203,7 +204,10 @@ impl Transport for Outbox {
                 continue;
             };
             match route(message.r#type) {
-                Route::Replicate | Route::Control => links.peer.push(message),
+                Route::Replicate | Route::Control => {
+                    self.inbound.link_event(message.to, LinkEvent::Sent { bytes: message.encoded_len() });
+                    links.peer.push(message);
+                }
                 Route::Snapshot => self.send_snapshot(links, message),
                 Route::Local => warn!(r#type = message.r#type, "dropped a message that is not for others"),
             }

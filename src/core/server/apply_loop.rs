@@ -1,7 +1,10 @@
 //! The apply thread: applies committed entries in batches and delivers the outcomes to waiting
 //! requests.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use crossbeam_channel::Receiver;
 use parking_lot::{Mutex, RwLock};
@@ -10,6 +13,7 @@ use super::{
     ApplyProgress, ApplyTask, CompactHashes, FlushSignal, LeaseClock, PendingRequests, Progress, ResponseBudget, SweepProgress,
     metrics::{AppliedCounts, Metrics},
     node_handle::NodeHandle,
+    pending_requests::Delivery,
     watch_loop::WatchHandle,
 };
 use crate::core::{
@@ -35,7 +39,8 @@ pub type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> +
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {
-    pub tasks: Receiver<ApplyTask>,
+    /// Each task with the time at which it was queued.
+    pub tasks: Receiver<(Instant, ApplyTask)>,
     /// Shared with the flusher, which locks it while it closes a generation.
     pub applier: Arc<Mutex<Applier>>,
     pub backend: Arc<Backend>,
@@ -77,7 +82,7 @@ impl ApplyLoop {
     pub fn step(&mut self) -> Result<bool, Fault> {
         // A closed queue has no more tasks.
         let Ok(task) = self.tasks.try_recv() else { return Ok(false) };
-        let installs = matches!(task, ApplyTask::InstallSnapshot { .. });
+        let installs = matches!(task.1, ApplyTask::InstallSnapshot { .. });
         self.take(task)?;
         Ok(installs)
     }
@@ -87,14 +92,15 @@ impl ApplyLoop {
         !self.tasks.is_empty()
     }
 
-    fn take(&mut self, task: ApplyTask) -> Result<(), Fault> {
+    fn take(&mut self, (queued, task): (Instant, ApplyTask)) -> Result<(), Fault> {
         match task {
-            ApplyTask::Entries(entries) => self.entries(&entries),
+            ApplyTask::Entries(entries) => self.entries(&entries, queued),
             ApplyTask::Leadership { term, leader, is_self } => {
                 // The loss of a leader does not count, only the next one.
                 if leader != 0 && leader != self.known_leader {
                     self.metrics.leader_changes_seen.inc();
                     self.known_leader = leader;
+                    self.pending_requests.leader_changed();
                 }
                 self.leases.leadership(term, is_self);
                 Ok(())
@@ -103,15 +109,15 @@ impl ApplyLoop {
         }
     }
 
-    fn entries(&self, mut entries: &[Committed]) -> Result<(), Fault> {
+    fn entries(&self, mut entries: &[Committed], committed: Instant) -> Result<(), Fault> {
         while !entries.is_empty() {
-            entries = &entries[self.batch(entries)?..];
+            entries = &entries[self.batch(entries, committed)?..];
         }
         Ok(())
     }
 
     /// Applies entries until the time limit, at least one. Returns how many.
-    fn batch(&self, entries: &[Committed]) -> Result<usize, Fault> {
+    fn batch(&self, entries: &[Committed], committed: Instant) -> Result<usize, Fault> {
         let started = self.clock.now();
         let mut outcomes = Vec::with_capacity(entries.len());
         let mut changes = Vec::new();
@@ -119,17 +125,23 @@ impl ApplyLoop {
         let mut counts = AppliedCounts::default();
         let mut applied = 0;
         let mut applier = self.applier.lock();
-        while applied < entries.len() && (applied == 0 || self.clock.now() - started < BATCH_TIME_MAX) {
+        let mut now = self.clock.now();
+        while applied < entries.len() && (applied == 0 || now - started < BATCH_TIME_MAX) {
             let entry = &entries[applied];
             applied += 1;
             let reads = |id| {
                 if self.pending_requests.has(id) { Reads::within(self.response_budget.effort_for_write()) } else { Reads::NONE }
             };
-            let Applied { id, outcome, read_bytes, changes: changed, effects: caused } = applier.apply(entry, reads)?;
+            let Applied { id, operation, outcome, read_bytes, changes: changed, effects: caused } =
+                applier.apply(entry, reads)?;
+            let began = std::mem::replace(&mut now, self.clock.now());
+            if let Some(operation) = operation {
+                self.record_duration(entry, operation, outcome.is_ok(), now - began);
+            }
             counts.outcome(&outcome);
             if id != 0 {
                 let charge = (read_bytes > 0).then(|| self.response_budget.charge(read_bytes));
-                outcomes.push((id, (Ok(outcome), charge)));
+                outcomes.push((id, Delivery { outcome: Ok(outcome), charge, times: Some([committed, began, now]) }));
             }
             changes.extend(changed);
             if !caused.is_empty() {
@@ -145,6 +157,7 @@ impl ApplyLoop {
         drop(applier);
         let (entries, last) = (&entries[..applied], &entries[applied - 1]);
         self.progress.advance(last.index, last.term);
+        counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
             self.watch.publish(changes.into_iter().map(Arc::new).collect());
         }
@@ -152,14 +165,19 @@ impl ApplyLoop {
         self.effects(&effects);
         self.pending_requests.deliver(outcomes.into_iter());
         self.node.progress(Progress::Applied(last.index));
-        counts.add_to(&self.metrics, &effects);
-        let took = self.clock.now() - started;
-        if took > self.flush.slow_apply() {
-            self.metrics.slow_apply.inc();
-            tracing::warn!(took = ?took, entries = entries.len(), "apply request took too long");
-        }
         self.wait_for_flusher();
         Ok(applied)
+    }
+
+    /// Counts the time that an entry took to apply, and logs it if it was too long.
+    fn record_duration(&self, entry: &Committed, operation: &str, succeeded: bool, took: Duration) {
+        self.metrics.applied(operation, succeeded, took);
+        let expected = self.flush.slow_apply();
+        if took > expected {
+            self.metrics.slow_apply.inc();
+            let (index, bytes) = (entry.index, entry.data.len());
+            tracing::warn!(?took, "expected-duration" = ?expected, operation, index, bytes, "apply request took too long");
+        }
     }
 
     fn effects(&self, effects: &[Effect]) {
@@ -218,7 +236,8 @@ impl ApplyLoop {
         // After a fault this stays at 1, because the member stops during the installation.
         self.metrics.snapshot_apply_in_progress.set(1);
         let mut applier = self.applier.lock();
-        let durable = (self.install_received)(index).map_err(|error| Fault::Received { index, error })?;
+        let installed = self.metrics.snap_fsync_duration.observe_closure_duration(|| (self.install_received)(index));
+        let durable = installed.map_err(|error| Fault::Received { index, error })?;
         let revisions = StoredRevisions::read(durable.read()?.as_ref())?;
         let had_authentication = applier.has_authentication();
         self.sweep.end_pins();

@@ -2,9 +2,12 @@
 //!
 //! The server gives each part a thread. The simulator steps the same parts one by one.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use crossbeam_channel::Sender;
@@ -13,7 +16,7 @@ use parking_lot::{Mutex, RwLock};
 use super::{
     ApplyLoop, ApplyProgress, ApplyTask, BackendFiles, CompactHashes, FlushSignal, Flusher, HashJobs, Identity, LeaseClock,
     OnRemoved, PeerHandler, PendingRequests, ReceivedSnapshots, RemovalConfirmations, RequestLimits, ResponseBudget,
-    ServerHandle, ServerParts, StoreHistory, SweepProgress,
+    ServerHandle, ServerParts, StoreHistory, SweepProgress, WriteAdmission,
     directory_conflicts::DirectoryConflicts,
     first_proposal_id,
     metrics::Metrics,
@@ -39,7 +42,7 @@ pub struct Parts {
     pub options: LoopOptions,
     pub limits: RequestLimits,
     /// Applying a batch for longer than this is logged.
-    pub slow_apply: std::time::Duration,
+    pub slow_apply: Duration,
     pub state: SharedState,
     pub applier: Applier,
     pub log: Arc<dyn LogStore>,
@@ -93,7 +96,7 @@ impl Assembly {
         let pending_requests =
             Arc::new(PendingRequests::new(first_proposal_id(identity.member_id, clock.unix_millis()), limits.request_timeout));
         let (tasks, task_queue) = crossbeam_channel::unbounded();
-        let wiring = wiring(tasks, &pending_requests, &received, &transport, start_writer, &clock);
+        let wiring = wiring(tasks, &pending_requests, &received, &transport, start_writer, &clock, &metrics);
         let (node, mut raft) = NodeLoop::new(options, log, applied.clone(), wiring)?;
         if state.members.read().is_removed(identity.member_id) {
             raft.was_removed();
@@ -126,6 +129,7 @@ impl Assembly {
             transport: Arc::clone(&transport),
             auth,
             response_budget: Arc::clone(&response_budget),
+            write_admission: WriteAdmission::default(),
             on_fault: Box::new(move |fault| on_fault(fault)),
         });
         let inbound = Arc::new(PeerHandler {
@@ -163,20 +167,23 @@ impl Assembly {
 
 /// Connects the raft thread with the apply thread, the other members and the waiting requests.
 fn wiring(
-    tasks: Sender<ApplyTask>,
+    tasks: Sender<(Instant, ApplyTask)>,
     pending_requests: &Arc<PendingRequests>,
     received: &Arc<ReceivedSnapshots>,
     transport: &SharedTransport,
     start_writer: StartWriter,
     clock: &Clock,
+    metrics: &Arc<Metrics>,
 ) -> Wiring {
+    let of_tasks = clock.clone();
     let (pending_requests, received) = (Arc::clone(pending_requests), Arc::clone(received));
     Wiring {
         // Fails only after the apply thread has ended with a fault, which is reported already.
-        apply: Box::new(move |task| drop(tasks.send(task))),
+        apply: Box::new(move |task| drop(tasks.send((of_tasks.now(), task)))),
         transport: Arc::clone(transport),
         dropped: Box::new(move |id, why| pending_requests.answer(std::iter::once((id, Err(why))))),
         snapshot_refused: Box::new(move |index| received.discard(index)),
+        metrics: Arc::clone(metrics),
         start_writer,
         clock: clock.clone(),
     }

@@ -189,6 +189,7 @@ pub(super) mod tests {
             transport: Arc::new(NoPeers),
             auth: Arc::default(),
             response_budget: ResponseBudget::new(1000),
+            write_admission: Default::default(),
             metrics: Arc::new(Metrics::new(&[], false)),
             clock,
         })

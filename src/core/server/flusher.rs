@@ -20,7 +20,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
@@ -166,6 +166,8 @@ pub struct Flusher {
 pub struct OnDisk {
     applied_index: u64,
     main_revision: i64,
+    /// When the unfinished sweep began.
+    sweep_started: Option<Instant>,
 }
 
 /// A flush in progress.
@@ -175,6 +177,7 @@ pub struct Flushing {
     main_revision: i64,
     slice: Option<Slice>,
     versions: usize,
+    started: Instant,
 }
 
 /// Marks the flusher as stopped when its thread ends for any reason, so that no thread waits for
@@ -211,7 +214,9 @@ impl Flusher {
             // The next flush serves all queued requests for one.
             for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
                 if let Wake::Defragment(done) = wake {
+                    self.metrics.defrag_inflight.set(1);
                     let answer = self.defragment()?;
+                    self.metrics.defrag_inflight.set(0);
                     // The caller may be gone. The file is defragmented all the same.
                     let _ = done.send(answer.map_err(|error| format!("quorate: {error}")));
                 }
@@ -229,7 +234,7 @@ impl Flusher {
         self.signal.set_disk_sizes(state.durable.sizes()?);
         let disk = state.durable.read()?;
         let applied_index = read_applied(disk.as_ref())?.index;
-        Ok(OnDisk { applied_index, main_revision: StoredRevisions::read(disk.as_ref())?.current })
+        Ok(OnDisk { applied_index, main_revision: StoredRevisions::read(disk.as_ref())?.current, sweep_started: None })
     }
 
     /// Rewrites the disk file without unused pages.
@@ -285,10 +290,10 @@ impl Flusher {
     pub fn begin(&self, on_disk: &OnDisk) -> Result<Option<Flushing>> {
         let Some((closed, slice)) = self.close(on_disk) else { return Ok(None) };
         let ClosedGeneration { generation, state, applied, revision: main_revision } = closed;
-        let versions = generation.len();
+        let (versions, started) = (generation.len(), self.clock.now());
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, SWEEP_ROWS)).transpose()?;
         let flush = Flush::new(state, generation, rows);
-        Ok(Some(Flushing { flush, applied, main_revision, slice, versions }))
+        Ok(Some(Flushing { flush, applied, main_revision, slice, versions, started }))
     }
 
     /// Writes the flush in one synced commit.
@@ -300,6 +305,7 @@ impl Flusher {
         flushing.flush.commit()?;
         let took = self.clock.now() - started;
         self.metrics.backend_commit_duration.observe(took.as_secs_f64());
+        self.metrics.backend_commit_write_duration.observe(took.as_secs_f64());
         tracing::debug!(?took, index = flushing.applied.index, versions = flushing.versions, "flushed");
         Ok(())
     }
@@ -309,18 +315,23 @@ impl Flusher {
     /// # Errors
     /// When the disk cannot be read.
     pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
-        let Flushing { flush, applied, main_revision, slice, versions: _ } = flushing;
+        let Flushing { flush, applied, main_revision, slice, versions: _, started } = flushing;
         let swept = flush.finish(&self.backend);
         self.signal.set_disk_sizes(self.backend.state().durable.sizes()?);
-        *on_disk = OnDisk { applied_index: applied.index, main_revision };
+        (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
         self.node.progress(Progress::Flushed(applied));
         if let (Some(slice), Some(SweepSlice { rows, end })) = (slice, swept) {
             self.sweep.advance(slice, end);
             let records = rows.iter().filter(|row| !matches!(row, SweptRow::Index(_))).count();
             self.metrics.compaction_keys.inc_by(records as u64);
+            let millis_since = |start: Instant| (self.clock.now() - start).as_secs_f64() * 1000.0;
+            self.metrics.compaction_pause.observe(millis_since(started));
+            let sweep_started = *on_disk.sweep_started.get_or_insert(started);
             if let Some(SweepEnd { next, done: true }) = end
                 && next == slice.span.compact
             {
+                on_disk.sweep_started = None;
+                self.metrics.compaction_total.observe(millis_since(sweep_started));
                 self.metrics.compaction_last.set((self.clock.unix_millis() / 1000).cast_signed());
                 tracing::info!(compact_revision = next, "finished scheduled compaction");
             }

@@ -11,9 +11,11 @@ use std::{
 
 use super::{
     ApplyProgress, CompactHashes, FlushSignal, LeaseClock, PendingRequests, ReadShare, ReadTurn, Reservation, ResponseBudget,
-    SweepProgress, Unavailable,
+    Stage, SweepProgress, Unavailable, WriteAdmission, WriteQueue,
     metrics::Metrics,
     node_handle::{NodeHandle, ReadError},
+    pending_requests::Delivery,
+    write_admission::{WritePermit, cost_of},
 };
 use crate::core::{
     clock::Clock,
@@ -77,6 +79,7 @@ pub struct ServerParts {
     pub transport: SharedTransport,
     pub auth: Arc<Authenticator>,
     pub response_budget: Arc<ResponseBudget>,
+    pub write_admission: WriteAdmission,
     /// Set when the other members have removed this one.
     pub removed: Arc<AtomicBool>,
     /// Called with the reason why this member must stop.
@@ -152,6 +155,11 @@ impl ServerHandle {
         self.0.removed.load(Ordering::SeqCst)
     }
 
+    /// The number of writes that wait for capacity.
+    pub fn waiting_writes(&self) -> usize {
+        self.0.write_admission.waiting()
+    }
+
     /// The memory budget for responses that clients have not read yet.
     pub fn response_budget(&self) -> &Arc<ResponseBudget> {
         &self.0.response_budget
@@ -199,11 +207,16 @@ impl ServerHandle {
             true => (self.0.limits.request_timeout, Unavailable::UnreadResponses),
             false => (LARGE_READ_WITHIN, Unavailable::TooManyRequests),
         };
-        self.0.clock.timeout(limit, reservation.wait(share)).await.map_err(|_| refusal)
+        Stage::Admission.begin();
+        self.0.clock.timeout(limit, reservation.wait(share)).await.map_err(|_| refusal)?;
+        Stage::Read.begin();
+        Ok(())
     }
 
     async fn admit<T>(&self, waiting: impl Future<Output = T>) -> Result<T, Unavailable> {
+        Stage::Admission.begin();
         let admitted = self.0.clock.timeout(self.0.limits.request_timeout, waiting).await;
+        Stage::Read.begin();
         admitted.map_err(|_| Unavailable::TooManyRequests)
     }
 
@@ -231,21 +244,26 @@ impl ServerHandle {
     /// # Errors
     /// As [`Self::propose_for`].
     pub async fn propose(&self, command: Command) -> Result<Result<Reply, Refusal>, Unavailable> {
-        self.propose_for(&Author::default(), command).await
+        self.propose_for(&Author::default(), None, command).await
     }
 
-    /// Proposes a command for a user, and waits until it is applied here or refused.
+    /// Proposes a command for a user, and waits until it is applied here or refused. `queue` is
+    /// that of the client's connection.
     ///
     /// # Errors
     /// [`Unavailable`] if there is no verdict within the request timeout. The command may still be
     /// applied.
-    pub async fn propose_for(&self, author: &Author, command: Command) -> Result<Result<Reply, Refusal>, Unavailable> {
-        if self.0.node.status().committed.saturating_sub(self.0.progress.index()) > limits::APPLY_BACKLOG_MAX {
-            return Err(Unavailable::TooManyRequests);
-        }
+    pub async fn propose_for(
+        &self,
+        author: &Author,
+        queue: Option<&WriteQueue>,
+        command: Command,
+    ) -> Result<Result<Reply, Refusal>, Unavailable> {
+        let timer = self.0.metrics.time_request(command.name());
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
+        let permit = self.admit_write(&command, queue).await.inspect_err(|_| self.0.metrics.writes_refused.inc())?;
         let author = author.clone();
         // A copied record is a few bytes larger than the put that wrote it.
         let is_copy = matches!(command, Command::Migration(_));
@@ -256,20 +274,38 @@ impl ServerHandle {
             }
             self.0.node.queue_proposal(id, data)
         };
-        self.outcome_of(queue).await
+        Ok(self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded()))
+    }
+
+    /// Waits until there is capacity for a command. Commands with priority need no permit.
+    async fn admit_write(&self, command: &Command, queue: Option<&WriteQueue>) -> Result<Option<WritePermit>, Unavailable> {
+        if self.0.node.status().committed.saturating_sub(self.0.progress.index()) > limits::APPLY_BACKLOG_MAX {
+            return Err(Unavailable::TooManyRequests);
+        }
+        let Some(cost) = cost_of(command) else { return Ok(None) };
+        Stage::Admission.begin();
+        self.0.write_admission.admit(cost, queue, &self.0.clock, self.0.limits.request_timeout).await.map(Some)
     }
 
     /// Registers a request, queues its proposal with `queue`, and waits for the outcome.
     pub(super) async fn outcome_of(
         &self,
+        permit: Option<WritePermit>,
         queue: impl FnOnce(u64) -> Result<(), Unavailable>,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
-        let Some((id, outcome)) = self.0.pending_requests.add(self.0.clock.now()) else { return Err(Unavailable::Stopped) };
+        Stage::Replicate.begin();
+        let Some((id, delivery)) = self.0.pending_requests.add(self.0.clock.now(), permit) else {
+            return Err(Unavailable::Stopped);
+        };
         if let Err(refused) = queue(id) {
             self.0.pending_requests.answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
-        let (outcome, _charge) = outcome.await.unwrap_or((Err(Unavailable::StoppedInProgress), None));
+        let Delivery { outcome, charge: _charge, times } =
+            delivery.await.unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
+        for (stage, time) in [Stage::ApplyQueue, Stage::Apply, Stage::Respond].into_iter().zip(times.into_iter().flatten()) {
+            stage.began_at(time);
+        }
         if outcome.is_err() {
             self.0.metrics.proposals_failed.inc();
         }
@@ -308,11 +344,14 @@ impl ServerHandle {
             return Ok(());
         }
         let confirmed = async {
+            Stage::ReadIndex.begin();
             let index = self.0.node.read_index().await?;
+            Stage::ApplyQueue.begin();
             self.0.progress.reached(index).await;
+            Stage::Check.begin();
             Ok(())
         };
-        match self.0.clock.timeout(self.0.limits.request_timeout, confirmed).await {
+        let confirmed = match self.0.clock.timeout(self.0.limits.request_timeout, confirmed).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(match error {
                 ReadError::LeaderChanged => Unavailable::LeaderChanged,
@@ -320,7 +359,8 @@ impl ServerHandle {
                 ReadError::QueueFull => Unavailable::TooManyRequests,
             }),
             Err(_) => Err(Unavailable::Timeout),
-        }
+        };
+        confirmed.inspect_err(|_| self.0.metrics.read_indexes_failed.inc())
     }
 
     fn decides_alone(&self) -> bool {

@@ -33,7 +33,11 @@ impl LogStore for MeasuredLog {
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {
         let begun = now();
         let written = self.log.write(writes);
-        self.metrics.wal_fsync_duration.observe(begun.elapsed().as_secs_f64());
+        let seconds = begun.elapsed().as_secs_f64();
+        self.metrics.wal_fsync_duration.observe(seconds);
+        self.metrics.wal_write_duration.observe(seconds);
+        let entries = writes.iter().flat_map(|write| &write.entries);
+        self.metrics.wal_write_bytes.add(entries.map(|entry| entry.data.len() as i64).sum());
         written
     }
 }

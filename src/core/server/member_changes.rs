@@ -147,6 +147,16 @@ impl ServerHandle {
     /// # Errors
     /// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
     pub async fn promote_member_here(&self, id: u64) -> Result<(), ChangeError> {
+        let promoted = self.promote_learner(id).await;
+        match promoted {
+            Ok(()) => self.metrics().learner_promote_successes.inc(),
+            Err(ChangeError::NotLeader) => {}
+            Err(error) => self.metrics().learner_promote_failures.with_label_values(&[&error.to_string()]).inc(),
+        }
+        promoted
+    }
+
+    async fn promote_learner(&self, id: u64) -> Result<(), ChangeError> {
         let Some(followers) = self.node().followers().await else { return Err(ChangeError::NotLeader) };
         let own = followers.matched.get(&self.identity().member_id).copied().unwrap_or_default();
         let Some(&matched) = followers.matched.get(&id) else { return Err(Refusal::MemberNotFound.into()) };
@@ -169,7 +179,7 @@ impl ServerHandle {
             self.check_size(&context)?;
             self.node().queue_change(id, step, context)
         };
-        self.outcome_of(queue).await??;
+        self.outcome_of(None, queue).await??;
         Ok(())
     }
 }

@@ -20,6 +20,7 @@
 //!   own.
 //!
 //! Every queue has a limit:
+//! - Before `raft`: writes of clients wait for capacity ([`write_admission`]).
 //! - Into `raft`: further proposals and reads are refused, further messages are dropped. Raft sends
 //!   them again.
 //! - From `raft` to `apply`: committed entries stay in the log.
@@ -55,6 +56,7 @@ mod pending_requests;
 mod pinned_records;
 mod publishing;
 mod removal;
+mod request_stages;
 mod response_budget;
 mod snapshots;
 #[cfg(test)]
@@ -63,6 +65,7 @@ mod sweep_progress;
 mod watch_history;
 pub mod watch_loop;
 mod watch_queue;
+mod write_admission;
 
 use crate::core::raft::{AppliedState, Committed, Configuration};
 
@@ -90,8 +93,10 @@ pub use member_changes::ChangeError;
 pub use peers::PeerHandler;
 pub use pinned_records::PinnedRecords;
 pub use publishing::{agree_on_origin, publish};
+pub use request_stages::{Stage, Stages};
 pub use stop::Stop;
 pub use sweep_progress::SweepProgress;
+pub use write_admission::{WriteAdmission, WriteQueue};
 
 /// A task for the apply thread. The node loop sends them in order.
 #[derive(Debug)]

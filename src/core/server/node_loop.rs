@@ -33,6 +33,7 @@ use self::{
 use super::{
     ApplyTask, Unavailable,
     mailbox::{Control, Inbox, Mailbox},
+    metrics::Metrics,
     node_handle::{NodeHandle, PublishedStatus, ReadError},
 };
 use crate::core::{
@@ -108,6 +109,7 @@ pub struct Wiring {
     /// Called once, when there is another voter for the first time.
     pub start_writer: StartWriter,
     pub clock: Clock,
+    pub metrics: Arc<Metrics>,
 }
 
 /// Consensus on one member. See the module.
@@ -379,7 +381,11 @@ impl NodeLoop {
         for _ in 0..missed {
             self.node.tick();
         }
+        if missed > 1 && !self.is_alone && self.node.status().role == Role::Leader {
+            self.wiring.metrics.heartbeat_send_failures.inc();
+        }
         if let Some(request) = self.reads.retry(now) {
+            self.wiring.metrics.slow_read_indexes.inc();
             self.node.read_index(request);
         }
         for id in self.queued_proposals.expire(now).into_iter().chain(self.queued_changes.expire(now)) {

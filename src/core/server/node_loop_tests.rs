@@ -82,6 +82,7 @@ fn member(id: u64, voters: &[u64], log: Arc<dyn LogStore>, transport: SharedTran
     let (dropped_in, dropped) = unbounded();
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
+        metrics: Arc::new(super::metrics::Metrics::new(&[], false)),
         apply: Box::new(move |task| drop(tasks_in.send(task))),
         transport,
         dropped: Box::new(move |id, _| dropped_in.send(id).unwrap()),
@@ -466,6 +467,7 @@ impl Stepped {
         let (tasks_in, tasks) = unbounded();
         let sent = Arc::new(SentMessages::default());
         let wiring = Wiring {
+            metrics: Arc::new(super::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
             transport: Arc::clone(&sent) as _,
             dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),

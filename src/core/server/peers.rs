@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use prost::Message;
 use quorate_proto::peer as wire;
 
 use super::{
@@ -9,7 +10,7 @@ use super::{
 };
 use crate::core::{
     limits::SERVER_VERSION,
-    peer::{DirectoryMismatch, Inbound, LeaderFuture, SnapshotSink, SnapshotTransferEvent},
+    peer::{DirectoryMismatch, Inbound, LeaderFuture, LinkEvent, PackedRows, SnapshotSink, SnapshotTransferEvent},
     state::refusal::Refusal,
 };
 
@@ -26,6 +27,9 @@ impl Inbound for PeerHandler {
         let members = self.server.state().members.read();
         messages.retain(|message| !members.is_removed(message.from));
         drop(members);
+        for batch in messages.chunk_by(|a, b| a.from == b.from) {
+            self.link_event(batch[0].from, LinkEvent::Received { bytes: batch.iter().map(Message::encoded_len).sum() });
+        }
         self.server.node().deliver(messages);
     }
 
@@ -54,7 +58,15 @@ impl Inbound for PeerHandler {
     }
 
     fn unreachable(&self, member: u64) {
+        self.link_event(member, LinkEvent::SendFailed);
         self.server.node().unreachable(member);
+    }
+
+    fn link_event(&self, member: u64, event: LinkEvent) {
+        // A caller can claim any id. Only those of members become labels.
+        if self.server.state().members.read().get(member).is_some() {
+            self.server.metrics().link_event(self.server.identity().member_id, member, event);
+        }
     }
 
     fn snapshot_sent(&self, member: u64, ok: bool) {
@@ -66,7 +78,8 @@ impl Inbound for PeerHandler {
     }
 
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
-        self.received.begin(header, self.server.node().clone())
+        let sink = self.received.begin(header, self.server.node().clone())?;
+        Some(Box::new(MeasuredSink { sink, server: self.server.clone() }))
     }
 
     fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
@@ -128,6 +141,23 @@ impl Inbound for PeerHandler {
             server_version: SERVER_VERSION.to_owned(),
             term: self.server.applied_term(),
         }
+    }
+}
+
+/// Measures the last sync of a received snapshot.
+struct MeasuredSink {
+    sink: Box<dyn SnapshotSink>,
+    server: ServerHandle,
+}
+
+impl SnapshotSink for MeasuredSink {
+    fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
+        self.sink.rows(table, rows)
+    }
+
+    fn finish(self: Box<Self>) -> Result<u64, String> {
+        let _timer = self.server.metrics().snap_db_fsync_duration.start_timer();
+        self.sink.finish()
     }
 }
 

@@ -11,19 +11,32 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::{Unavailable, response_budget::BudgetCharge};
+use super::{Unavailable, response_budget::BudgetCharge, write_admission::WritePermit};
 use crate::core::state::{apply::Reply, refusal::Refusal};
 
 /// The outcome of a request.
 pub type Outcome = Result<Result<Reply, Refusal>, Unavailable>;
 
-/// The outcome of a request, and its charge to the response budget until the request has received
-/// it.
-pub type Delivery = (Outcome, Option<BudgetCharge>);
+/// What a waiting request receives.
+pub struct Delivery {
+    pub outcome: Outcome,
+    /// Counts the reply in the response budget until the request has received it.
+    pub charge: Option<BudgetCharge>,
+    /// When the entry was committed, and when the apply thread began and finished it.
+    pub times: Option<[Instant; 3]>,
+}
+
+impl From<Outcome> for Delivery {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, charge: None, times: None }
+    }
+}
 
 struct PendingRequest {
     reply: oneshot::Sender<Delivery>,
     deadline: Instant,
+    /// Kept here, because the proposal continues even if its client disconnects.
+    permit: Option<WritePermit>,
 }
 
 /// Requests that wait for their proposal to be applied here. Admission limits their number.
@@ -49,14 +62,14 @@ impl PendingRequests {
 
     /// Registers a request and returns its proposal id. `None` after [`Self::close`]: the request
     /// must not be proposed.
-    pub fn add(&self, now: Instant) -> Option<(u64, oneshot::Receiver<Delivery>)> {
+    pub fn add(&self, now: Instant, permit: Option<WritePermit>) -> Option<(u64, oneshot::Receiver<Delivery>)> {
         let (reply, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
         if queue.closed {
             return None;
         }
         let id = queue.base + queue.slots.len() as u64;
-        queue.slots.push_back(Some(PendingRequest { reply, deadline: now + self.timeout }));
+        queue.slots.push_back(Some(PendingRequest { reply, deadline: now + self.timeout, permit }));
         queue.waiting += 1;
         Some((id, receiver))
     }
@@ -71,7 +84,7 @@ impl PendingRequests {
 
     /// Delivers outcomes. Ids without a waiting request are ignored.
     pub fn answer(&self, outcomes: impl Iterator<Item = (u64, Outcome)>) {
-        self.deliver(outcomes.map(|(id, outcome)| (id, (outcome, None))));
+        self.deliver(outcomes.map(|(id, outcome)| (id, outcome.into())));
     }
 
     /// As [`Self::answer`], with charges to the response budget.
@@ -90,6 +103,12 @@ impl PendingRequests {
         }
     }
 
+    /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader, and
+    /// must not block new writes until they time out.
+    pub fn leader_changed(&self) {
+        self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
+    }
+
     /// Ends requests whose deadline has passed.
     pub fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
         let mut late = Vec::new();
@@ -100,7 +119,7 @@ impl PendingRequests {
         }
         drop(queue);
         for waiter in late {
-            let _ = waiter.reply.send((Err(error()), None));
+            let _ = waiter.reply.send(Err(error()).into());
         }
     }
 
@@ -113,7 +132,7 @@ impl PendingRequests {
         queue.closed = true;
         drop(queue);
         for waiter in slots.into_iter().flatten() {
-            let _ = waiter.reply.send((Err(Unavailable::StoppedInProgress), None));
+            let _ = waiter.reply.send(Err(Unavailable::StoppedInProgress).into());
         }
     }
 
@@ -155,18 +174,18 @@ mod tests {
     fn each_request_gets_its_own_outcome_once() {
         let pending_requests = PendingRequests::new(100, Duration::from_secs(7));
         let now = Instant::now();
-        let (a, mut got_a) = pending_requests.add(now).unwrap();
-        let (b, mut got_b) = pending_requests.add(now).unwrap();
+        let (a, mut got_a) = pending_requests.add(now, None).unwrap();
+        let (b, mut got_b) = pending_requests.add(now, None).unwrap();
         assert_eq!((a, b), (101, 102));
         pending_requests
             .answer([(b, Ok(Ok(Reply::Done))), (b, Err(Unavailable::Timeout)), (7, Err(Unavailable::Timeout))].into_iter());
         assert!(!pending_requests.has(b) && pending_requests.has(a));
-        assert_eq!(got_b.try_recv().unwrap().0, Ok(Ok(Reply::Done)));
+        assert_eq!(got_b.try_recv().unwrap().outcome, Ok(Ok(Reply::Done)));
         assert!(got_a.try_recv().is_err());
         pending_requests.expire(now + Duration::from_secs(8), || Unavailable::Timeout);
-        assert_eq!(got_a.try_recv().unwrap().0, Err(Unavailable::Timeout));
+        assert_eq!(got_a.try_recv().unwrap().outcome, Err(Unavailable::Timeout));
         assert!(pending_requests.is_empty());
-        let (c, got_c) = pending_requests.add(now).unwrap();
+        let (c, got_c) = pending_requests.add(now, None).unwrap();
         assert_eq!(c, 103);
         assert!(pending_requests.has(c) && !pending_requests.has(c + 1) && !pending_requests.has(7));
         drop(got_c);
@@ -174,13 +193,23 @@ mod tests {
     }
 
     #[test]
+    fn capacity_is_kept_after_a_disconnect_and_freed_by_a_new_leader() {
+        let capacity = std::sync::Arc::new(tokio::sync::Semaphore::new(1));
+        let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
+        drop(pending_requests.add(Instant::now(), capacity.clone().try_acquire_owned().ok()));
+        assert_eq!(capacity.available_permits(), 0);
+        pending_requests.leader_changed();
+        assert_eq!(capacity.available_permits(), 1);
+    }
+
+    #[test]
     fn closing_ends_all_requests_and_refuses_new_ones() {
         let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
         let now = Instant::now();
-        let (_, mut got) = pending_requests.add(now).unwrap();
+        let (_, mut got) = pending_requests.add(now, None).unwrap();
         pending_requests.close();
-        assert_eq!(got.try_recv().unwrap().0, Err(Unavailable::StoppedInProgress));
+        assert_eq!(got.try_recv().unwrap().outcome, Err(Unavailable::StoppedInProgress));
         assert!(pending_requests.is_empty());
-        assert!(pending_requests.add(now).is_none());
+        assert!(pending_requests.add(now, None).is_none());
     }
 }

@@ -26,7 +26,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-use super::watch_queue::{QueuedBytes, WatchQueue};
+use super::watch_queue::{QueuedEvents, WatchQueue};
 use crate::core::{
     limits::{
         WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES, WATCHERS_BYTES_GUARANTEED,
@@ -59,8 +59,8 @@ struct Shared {
     filled: Condvar,
     next_stream: AtomicU64,
     facts: Mutex<HubStats>,
-    /// Bytes of events in the queues of all streams.
-    queued: Arc<QueuedBytes>,
+    /// Events in the queues of all streams.
+    queued: Arc<QueuedEvents>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -174,6 +174,11 @@ impl WatchHandle {
         let permits = Arc::new(Semaphore::new(WATCH_REQUESTS_IN_FLIGHT));
         let requests = WatchRequests { shared: Arc::clone(&shared), stream, queue: Arc::clone(&queue), permits };
         (requests, WatchResponses { shared, stream, queue })
+    }
+
+    /// The number of responses with events that wait for their clients.
+    pub fn queued_responses(&self) -> usize {
+        self.shared.queued.responses()
     }
 
     /// Metrics of the hub as of its last turn.

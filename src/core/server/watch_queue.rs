@@ -25,28 +25,38 @@ use crate::core::{
     watch::{Delivery, Full, Notice, Outlet},
 };
 
-/// Bytes of events in all queues.
+/// The responses with events in all queues: their bytes and their number.
 #[derive(Default)]
-pub(super) struct QueuedBytes(AtomicUsize);
+pub(super) struct QueuedEvents {
+    bytes: AtomicUsize,
+    responses: AtomicUsize,
+}
 
-impl QueuedBytes {
-    fn has_capacity_for(&self, bytes: usize) -> bool {
-        self.0.load(Ordering::Relaxed).saturating_add(bytes) <= WATCH_QUEUES_BYTES
+impl QueuedEvents {
+    pub fn responses(&self) -> usize {
+        self.responses.load(Ordering::Relaxed)
     }
 
+    fn has_capacity_for(&self, bytes: usize) -> bool {
+        self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= WATCH_QUEUES_BYTES
+    }
+
+    /// Counts a response with this many bytes of events.
     fn add(&self, bytes: usize) {
-        self.0.fetch_add(bytes, Ordering::Relaxed);
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.responses.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
     }
 
     fn remove(&self, bytes: usize) {
-        self.0.fetch_sub(bytes, Ordering::Relaxed);
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.responses.fetch_sub(usize::from(bytes > 0), Ordering::Relaxed);
     }
 }
 
 /// See the module.
 pub(super) struct WatchQueue {
     state: Mutex<State>,
-    total: Arc<QueuedBytes>,
+    total: Arc<QueuedEvents>,
     /// Notified when a full queue has capacity again.
     below_full: Notify,
 }
@@ -74,7 +84,7 @@ pub(super) struct Taken {
 
 impl WatchQueue {
     /// An empty queue whose bytes count in `total`.
-    pub fn new(total: Arc<QueuedBytes>) -> Self {
+    pub fn new(total: Arc<QueuedEvents>) -> Self {
         Self { state: Mutex::default(), total, below_full: Notify::new() }
     }
 
@@ -116,7 +126,7 @@ impl WatchQueue {
     /// Ends the stream at once. The first status counts.
     pub fn end(&self, status: Status) {
         let mut state = self.state.lock();
-        self.total.remove(state.clear());
+        state.clear(&self.total);
         state.end.get_or_insert(status);
         state.wake();
     }
@@ -124,7 +134,7 @@ impl WatchQueue {
     /// Closes the queue because the receiver is gone. Further responses are dropped.
     pub fn close(&self) {
         let mut state = self.state.lock();
-        self.total.remove(state.clear());
+        state.clear(&self.total);
         state.closed = true;
     }
 
@@ -163,10 +173,10 @@ impl State {
         self.queue.len() >= WATCH_QUEUE_RESPONSES || self.bytes >= WATCH_QUEUE_BYTES
     }
 
-    /// Removes all responses and returns their bytes.
-    fn clear(&mut self) -> usize {
-        self.queue = VecDeque::new();
-        std::mem::take(&mut self.bytes)
+    /// Removes all responses, also from `total`.
+    fn clear(&mut self, total: &QueuedEvents) {
+        std::mem::take(&mut self.queue).iter().for_each(|delivery| total.remove(bytes(delivery)));
+        self.bytes = 0;
     }
 
     fn wake(&mut self) {
@@ -213,10 +223,12 @@ mod tests {
 
     #[test]
     fn each_stream_keeps_one_response_when_the_total_is_full() {
-        let total = Arc::<QueuedBytes>::default();
+        let total = Arc::<QueuedEvents>::default();
         let large = Bytes::from(vec![7; WATCH_QUEUE_BYTES]);
         let stuck: Vec<_> = (0..WATCH_QUEUES_BYTES / WATCH_QUEUE_BYTES).map(|_| WatchQueue::new(total.clone())).collect();
         assert!(stuck.iter().all(|queue| queue.try_send(events(&large)).is_ok()));
+
+        assert_eq!(total.responses(), stuck.len());
 
         let (small, late) = (Bytes::from_static(b"event"), WatchQueue::new(total.clone()));
         for _ in 0..2 {
@@ -232,6 +244,6 @@ mod tests {
         drop(take(&late));
         drop(take(&late));
         stuck[2..].iter().for_each(|queue| drop(take(queue)));
-        assert_eq!(total.0.load(Ordering::Relaxed), 0);
+        assert_eq!((total.bytes.load(Ordering::Relaxed), total.responses()), (0, 0));
     }
 }

@@ -37,11 +37,12 @@ pub use opening::{OpenedMember, open_member};
 
 use self::{
     joining::NewMember,
-    ports::{BoundPorts, ServingPorts},
+    ports::{BoundPorts, Monitoring, ServingPorts},
     running_member::RunningMember,
     tls_files::MemberTls,
 };
 use crate::core::{
+    api::log_level::SetLogLevel,
     config::{BootstrapError, ServerConfig},
     offline::recovery::RecoveryError,
     peer::{Outbox, Transport},
@@ -52,10 +53,18 @@ use crate::core::{
         run_background_jobs,
     },
     storage::{backend::BackendError, data_dir::DataDirError},
+    transport::{
+        call_metrics,
+        traces::{Traces, TracesError},
+    },
 };
 
-/// Called once, when the member serves clients.
-pub type ReadyHook = Box<dyn Fn() + Send + Sync>;
+/// How a member calls the program that runs it.
+pub struct Hooks {
+    /// Called once, when the member serves clients.
+    pub ready: fn(),
+    pub set_log_level: SetLogLevel,
+}
 
 /// Why a server did not start, or stopped without being told to. Each text is one line.
 #[derive(Debug, Error)]
@@ -66,6 +75,8 @@ pub enum ServeError {
     /// A TLS file cannot be read or used.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    #[error("--distributed-tracing-address must be HOST:PORT: {0}")]
+    Traces(#[from] TracesError),
     /// Threads, timers or file descriptors are not available.
     #[error("the runtime can't be started: {0}")]
     Runtime(std::io::Error),
@@ -120,14 +131,14 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// See [`ServeError`]. All acknowledged writes are on disk.
-pub fn run(config: ServerConfig, stop: Stop, ready: ReadyHook) -> Result<(), ServeError> {
+pub fn run(config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let clients = runtime("client", cores.max(CLIENT_WORKERS_MIN))?;
     let peers = runtime("peer", 1)?;
     let ended = {
         let _inside = clients.enter();
-        serve(&config, &stop, ready, &clients, &peers)
+        serve(&config, &stop, hooks, &clients, &peers)
     };
     clients.shutdown_timeout(RUNTIME_SHUTDOWN);
     peers.shutdown_timeout(RUNTIME_SHUTDOWN);
@@ -140,7 +151,8 @@ fn runtime(name: &str, workers: usize) -> Result<Runtime, ServeError> {
     builder.enable_all().build().map_err(ServeError::Runtime)
 }
 
-fn serve(config: &ServerConfig, stop: &Stop, ready: ReadyHook, clients: &Runtime, peers: &Runtime) -> Result<(), ServeError> {
+fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, peers: &Runtime) -> Result<(), ServeError> {
+    let traces = config.tracing.as_ref().map(Traces::start).transpose()?.map(Arc::new);
     // Joining comes before the ports are bound. Members of a new cluster that start at the same
     // time ask each other. With unbound ports they are refused at once; with bound ports each would
     // wait for the answer of another that also waits.
@@ -155,7 +167,8 @@ fn serve(config: &ServerConfig, stop: &Stop, ready: ReadyHook, clients: &Runtime
     // Binding comes before opening the data directory, so a second start with the same ports
     // changes nothing.
     let ports = BoundPorts::bind(config, &member_tls)?;
-    let metrics = Arc::new(Metrics::new(&crate::core::transport::call_metrics::methods(), config.metrics_extensive));
+    let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
+    metrics.set_features(config);
     member_tls.report_to(&metrics);
     let member = RunningMember::start(config, new_member, stop, &metrics, peers.handle(), &member_tls)?;
     let server = member.server().clone();
@@ -168,12 +181,17 @@ fn serve(config: &ServerConfig, stop: &Stop, ready: ReadyHook, clients: &Runtime
         clients.spawn(run_auto_compaction(server.clone(), mode));
     }
     let (opened, is_open) = watch::channel(false);
-    let serving = ports.serve(config, &member, &metrics, (&is_open, stop), clients, peers);
+    let monitoring = Monitoring { metrics, traces, set_log_level: hooks.set_log_level };
+    let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), clients, peers);
     let checks_corruption = config.initial_corrupt_check && is_restart;
-    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), checks_corruption, opened, ready));
+    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), checks_corruption, opened, hooks.ready));
 
     clients.block_on(stop.wait());
-    shut_down(member, serving, clients)
+    let ended = shut_down(member, serving, clients);
+    if let Some(traces) = monitoring.traces {
+        traces.shut_down();
+    }
+    ended
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.
@@ -236,7 +254,7 @@ async fn open_for_clients(
     outbox: Arc<Outbox>,
     checks_corruption: bool,
     opened: watch::Sender<bool>,
-    ready: ReadyHook,
+    ready: fn(),
 ) {
     publish(&server, config.name.clone(), config.advertise_client_urls.clone()).await;
     let origin = agree_on_origin(&server, outbox.directories().own_id()).await;

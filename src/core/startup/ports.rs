@@ -26,6 +26,7 @@ use crate::core::{
         kv::KvService,
         leader_loss::LeaderLoss,
         lease::LeaseService,
+        log_level::{LogLevelService, SetLogLevel},
         maintenance::MaintenanceService,
         migration::MigrationService,
         reflection::ReflectionService,
@@ -39,6 +40,7 @@ use crate::core::{
         http::HttpService,
         listener::{self, ConnectionLimits, Listener, Serves},
         origins::AllowedOrigins,
+        traces::Traces,
     },
 };
 
@@ -48,6 +50,13 @@ pub struct BoundPorts {
     /// Metrics and health; served before the member serves clients.
     metrics: Vec<Listener>,
     peers: Vec<Listener>,
+}
+
+/// Metrics, traces and the log of a member.
+pub struct Monitoring {
+    pub metrics: Arc<Metrics>,
+    pub traces: Option<Arc<Traces>>,
+    pub set_log_level: SetLogLevel,
 }
 
 /// The running listeners.
@@ -106,7 +115,7 @@ impl BoundPorts {
         self,
         config: &ServerConfig,
         member: &RunningMember,
-        metrics: &Arc<Metrics>,
+        Monitoring { metrics, traces, set_log_level }: &Monitoring,
         (ready, stop): (&watch::Receiver<bool>, &Stop),
         clients: &Runtime,
         peers: &Runtime,
@@ -114,11 +123,13 @@ impl BoundPorts {
         let mut serving = ServingPorts { clients: JoinSet::new(), peers: JoinSet::new(), close_peers: Stop::new() };
         let grpc = router(config, member, clients);
         let facts = Arc::new(ServerHealth::new(member.server().clone(), member.watch().clone(), ready.clone()));
-        let connections = ConnectionLimits::new(config, Arc::clone(member.server().response_budget()), client_memory_bytes());
+        let connections = ConnectionLimits::new(config, Arc::clone(member.server().response_budget()), client_memory_bytes())
+            .with_traces(config, traces.clone());
         clients.spawn(connections.enforce_limits());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
             gateway: None,
+            log_level: None,
             origins: Arc::new(AllowedOrigins::new(&config.cors)),
         };
         let serve = |listener, serves, http: &HttpRouter| {
@@ -129,6 +140,7 @@ impl BoundPorts {
             serving.clients.spawn_on(serve(listener, Serves::Http, &http), clients.handle());
         }
         http.gateway = config.json_gateway.then(|| Gateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
+        http.log_level = Some(LogLevelService { server: member.server().clone(), set_level: Arc::clone(set_log_level) });
         for (listener, serves) in self.clients {
             let (service, mut ready, stop) = (serve(listener, serves, &http), ready.clone(), stop.clone());
             let when_ready = async move {

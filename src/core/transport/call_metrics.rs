@@ -6,20 +6,23 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
-    time::Instant,
 };
 
 use bytes::{Buf, Bytes};
-use http::HeaderMap;
+use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
 use prometheus::IntCounter;
 use prost::Message as _;
-use tonic::{Status, codegen::StdError};
+use tonic::{Code, Status, codegen::StdError};
 
-use super::unfinished_requests::{UnfinishedRequest, UnfinishedRequests};
-use crate::core::{
-    clock,
-    server::metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
+use super::{
+    call_reports::{CallReport, CallReports},
+    connection_info::ConnectionInfo,
+    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+};
+use crate::core::server::{
+    Stages,
+    metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
 };
 
 /// The gRPC status code of a call that its client cancelled.
@@ -60,22 +63,33 @@ const HEALTH: &str = "grpc.health.v1.Health";
 /// A call in progress. It counts as cancelled if it is dropped before it has ended.
 pub struct Call {
     method: Arc<MethodMetrics>,
-    begun: Option<Instant>,
-    has_ended: bool,
+    /// `None` once the call has ended.
+    report: Option<CallReport>,
+    /// Counters of streams that failed to send and to receive, for methods that have them.
+    failures: Option<[IntCounter; 2]>,
 }
 
 impl Call {
-    /// Counts the start of a call. Returns `None` if no method has this path.
-    pub fn begin(metrics: &Metrics, path: &str) -> Option<Self> {
-        let method = metrics.grpc.find(path)?.clone();
+    /// Counts the start of a call. Returns `None` if no method has its path.
+    pub fn begin<B>(metrics: &Metrics, reports: &Arc<CallReports>, request: &Request<B>) -> Option<Self> {
+        let method = metrics.grpc.find(request.uri().path())?.clone();
         method.started.inc();
-        let begun = method.handling_seconds.is_some().then(clock::now);
-        Some(Self { method, begun, has_ended: false })
+        let version = request.headers().get("client-api-version").and_then(|version| version.to_str().ok());
+        metrics.client_request(method.kind == CallKind::Unary, version);
+        let api = match method.name.as_str() {
+            "etcdserverpb.Watch/Watch" => Some("watch"),
+            "etcdserverpb.Lease/LeaseKeepAlive" => Some("lease-keepalive"),
+            _ => None,
+        };
+        let failures = api.map(|api| ["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])));
+        let client = request.extensions().get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.address));
+        let report = reports.begin(&method, request.headers(), client.unwrap_or_default());
+        Some(Self { method, report: Some(report), failures })
     }
 
-    /// Whether the method has one request and one response.
-    pub fn is_unary(&self) -> bool {
-        self.method.kind == CallKind::Unary
+    /// The record of its stages.
+    pub fn stages(&self) -> Option<Stages> {
+        self.report.as_ref().map(|report| report.stages.clone())
     }
 
     /// Counters for the messages of the method, and for the bytes of all methods.
@@ -87,13 +101,17 @@ impl Call {
     }
 
     fn end(&mut self, code: usize) {
-        if self.has_ended {
-            return;
-        }
-        self.has_ended = true;
+        let Some(report) = self.report.take() else { return };
         self.method.handled(code).inc();
-        if let (Some(begun), Some(histogram)) = (self.begun, &self.method.handling_seconds) {
-            histogram.observe(begun.elapsed().as_secs_f64());
+        let code = Code::from_i32(code as i32);
+        let took = report.end(&self.method, code);
+        if let Some(histogram) = &self.method.handling_seconds {
+            histogram.observe(took.as_secs_f64());
+        }
+        match (&self.failures, code) {
+            (None, _) | (_, Code::Ok | Code::Cancelled) => {}
+            (Some([send, _]), Code::Unavailable) => send.inc(),
+            (Some([_, receive]), _) => receive.inc(),
         }
     }
 }
@@ -311,6 +329,11 @@ mod tests {
 
     use super::*;
 
+    fn begin(metrics: &Metrics, path: &str) -> Option<Call> {
+        let reports = Arc::new(CallReports::new(std::time::Duration::MAX, None));
+        Call::begin(metrics, &reports, &Request::post(path).body(()).unwrap())
+    }
+
     #[test]
     fn messages_are_counted_across_any_chunk_boundary() {
         let stream = [&[0, 0, 0, 0, 3, 7, 7, 7][..], &[0, 0, 0, 0, 0], &[1, 0, 0, 1, 0], &[9; 256], &[0, 0, 0, 0, 1, 5]].concat();
@@ -326,7 +349,7 @@ mod tests {
         let metrics = Metrics::new(&methods(), false);
         let unfinished = Arc::new(UnfinishedRequests::new(1 << 20));
         let read = |path: &str, frames: &[&'static [u8]]| {
-            let call = Call::begin(&metrics, path);
+            let call = begin(&metrics, path);
             let frames: Vec<_> = frames.iter().map(|data| Ok::<_, Status>(Frame::data(Bytes::from_static(data)))).collect();
             let inner = http_body_util::StreamBody::new(tokio_stream::iter(frames));
             let mut body = RequestBody::new(inner, &HeaderMap::new(), call.as_ref(), &metrics, &unfinished);
@@ -364,12 +387,12 @@ mod tests {
     fn call_is_counted_once_and_a_dropped_call_as_cancelled() {
         let metrics = Metrics::new(&methods(), false);
         let ended = |code| metrics.grpc.find("/etcdserverpb.KV/Put").unwrap().handled(code).get();
-        let mut call = Call::begin(&metrics, "/etcdserverpb.KV/Put").unwrap();
+        let mut call = begin(&metrics, "/etcdserverpb.KV/Put").unwrap();
         call.end(0);
         call.end(5);
         drop(call);
-        drop(Call::begin(&metrics, "/etcdserverpb.KV/Put"));
+        drop(begin(&metrics, "/etcdserverpb.KV/Put"));
         assert_eq!((ended(0), ended(5), ended(CANCELLED)), (1, 0, 1));
-        assert!(Call::begin(&metrics, "/nope").is_none());
+        assert!(begin(&metrics, "/nope").is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! Information about the client's connection that requests carry, and paths that need it.
+//! Information about the client's connection that requests carry.
 
 use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
@@ -39,15 +39,5 @@ impl AfterUpgrade {
 impl fmt::Debug for AfterUpgrade {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("AfterUpgrade").field(&self.0.lock().is_some()).finish()
-    }
-}
-
-/// Whether the method needs a [`ConnectionInfo`]: the login, since failed logins are limited by the
-/// client's address, and methods that may read many keys.
-pub fn needs_connection(path: &str) -> bool {
-    match path.strip_prefix("/etcdserverpb.") {
-        Some("KV/Put") => false,
-        Some(method) => method.starts_with("KV/") || ["Auth/Authenticate", "Lease/LeaseLeases"].contains(&method),
-        None => false,
     }
 }

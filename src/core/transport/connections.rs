@@ -22,7 +22,7 @@ use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::sleep};
 
-use crate::core::server::{BudgetCharge, ReadShare, ResponseBudget};
+use crate::core::server::{BudgetCharge, ReadShare, ResponseBudget, WriteQueue};
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -121,6 +121,7 @@ impl Connections {
             unread_bytes: AtomicUsize::new(0),
             read_bytes: AtomicU64::new(0),
             reads: ReadShare::default(),
+            writes: WriteQueue::default(),
         });
         let (close, close_requested) = oneshot::channel();
         let connection = OpenConnection { usage: Arc::clone(&usage), close, read_bytes: 0, idle_checks: 0, slow_checks: 0 };
@@ -176,6 +177,7 @@ pub struct Usage {
     /// Bytes of responses that the client has read so far.
     read_bytes: AtomicU64,
     reads: ReadShare,
+    writes: WriteQueue,
 }
 
 impl fmt::Debug for Usage {
@@ -207,6 +209,11 @@ impl Usage {
         let all = &self.shared.calls;
         let free = self.shared.calls_max.saturating_sub(Arc::strong_count(all) - 1);
         (self.calls() < free).then(|| ActiveCall { _counted: [Arc::clone(&self.calls), Arc::clone(all)] })
+    }
+
+    /// Its writes that wait for capacity.
+    pub fn writes(&self) -> &WriteQueue {
+        &self.writes
     }
 
     /// Its part of the long reads.

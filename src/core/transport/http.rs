@@ -15,11 +15,11 @@ use std::{
     borrow::Cow,
     fmt::Write,
     future::{Future, ready},
-    pin::Pin,
     sync::Arc,
 };
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::{
     HeaderMap, HeaderValue, Method, Request, Response, StatusCode,
     header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS},
@@ -45,11 +45,11 @@ pub trait HealthFacts: Send + Sync + 'static {
     /// Raft status as a JSON object, for `/debug/vars`.
     fn raft_status(&self) -> String;
     /// Updates gauges just before they are rendered.
-    fn refresh(&self, metrics: &Metrics);
+    fn refresh<'a>(&'a self, metrics: &'a Metrics) -> BoxFuture<'a, ()>;
 }
 
 /// Result of a read for a health check.
-pub type FactFuture<'a> = Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'a>>;
+pub type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
 
 /// Kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl HttpService {
     pub async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
         let (method, path, query) = (request.method(), request.uri().path(), request.uri().query().unwrap_or(""));
         if path == "/metrics" {
-            self.facts.refresh(&self.metrics);
+            self.facts.refresh(&self.metrics).await;
             return complete(StatusCode::OK, Metrics::CONTENT_TYPE, self.metrics.render());
         }
         let known = ["/version", "/health", "/debug/vars"].contains(&path)
@@ -345,8 +345,8 @@ mod tests {
         fn raft_status(&self) -> String {
             r#"{"id":"1"}"#.to_owned()
         }
-        fn refresh(&self, metrics: &Metrics) {
-            metrics.has_leader.set(i64::from(!self.no_leader));
+        fn refresh<'a>(&'a self, metrics: &'a Metrics) -> BoxFuture<'a, ()> {
+            Box::pin(async { metrics.has_leader.set(i64::from(!self.no_leader)) })
         }
     }
 

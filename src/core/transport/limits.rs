@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
-    connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, slow_requests::SlowRequests,
+    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
     unfinished_requests::UnfinishedRequests,
 };
 use crate::core::{
@@ -44,11 +44,9 @@ pub struct ConnectionLimits {
     pub(super) hosts: Arc<HostWhitelist>,
     pub(super) connections: Arc<Connections>,
     pub unfinished: Arc<UnfinishedRequests>,
-    pub(super) slow_requests: Arc<SlowRequests>,
+    pub(super) reports: Arc<CallReports>,
     /// Whether requests carry the client's certificate.
     pub(super) pass_certificate: bool,
-    /// Whether all requests carry the client's address. The audit log needs it.
-    pub(super) pass_address: bool,
 }
 
 impl ConnectionLimits {
@@ -69,14 +67,18 @@ impl ConnectionLimits {
             ping_interval: pings.then_some(config.grpc_keepalive_interval),
             ping_timeout: config.grpc_keepalive_timeout,
             rejections: Arc::default(),
-            slow_requests: Arc::new(SlowRequests::new(config.warning_unary_request_duration)),
+            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, None)),
             handshakes: Handshakes::new(HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION), HANDSHAKE_TIMEOUT),
             hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
             unfinished: Arc::new(UnfinishedRequests::new(budget.bytes_max())),
             connections: Arc::new(Connections::new(budget, calls_bytes)),
             pass_certificate: config.client_tls.client_cert_auth,
-            pass_address: config.auth.audit.is_some(),
         }
+    }
+
+    /// Sends sampled calls to `traces`.
+    pub fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
+        Self { reports: Arc::new(CallReports::new(config.warning_unary_request_duration, traces)), ..self }
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the

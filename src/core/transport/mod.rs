@@ -18,11 +18,12 @@
 //! | does not finish requests | the oldest are cancelled | [`unfinished_requests`] |
 //! | opens calls faster than they start | it is read more slowly | [`socket`] |
 //!
-//! [`call_metrics`] counts gRPC calls and messages. [`rejections`] and [`slow_requests`] write to
-//! the log, a limited number of lines per second.
+//! [`call_metrics`] counts gRPC calls and messages. [`rejections`] and [`call_reports`] write to
+//! the log, a limited number of lines per second. [`traces`] sends sampled calls to a collector.
 
 mod bind;
 pub mod call_metrics;
+pub mod call_reports;
 pub mod connection_info;
 pub mod connections;
 mod host_whitelist;
@@ -32,6 +33,6 @@ pub mod listener;
 pub mod origins;
 mod rejections;
 pub mod requests;
-mod slow_requests;
 mod socket;
+pub mod traces;
 pub mod unfinished_requests;

@@ -18,14 +18,17 @@ use tower_service::Service;
 
 use super::{
     call_metrics::{Call, RequestBody, ResponseBody},
-    connection_info::{ConnectionInfo, needs_connection},
+    connection_info::ConnectionInfo,
     connections::{ActiveCall, UnreadCharge, UnreadData, Usage},
     http::{Body as HttpBody, HttpHandler, is_grpc},
     limits::ConnectionLimits,
     listener::{BoxError, OutgoingBody, Serves},
     socket::NewCalls,
 };
-use crate::core::{clock, security::tls::PeerCertificate, server::metrics::Metrics};
+use crate::core::{
+    security::tls::PeerCertificate,
+    server::{Stages, metrics::Metrics},
+};
 
 /// Smaller bodies are counted only when the transport takes them, which is soon.
 const HELD_BYTES_MIN: usize = 4 * 1024;
@@ -42,7 +45,7 @@ pub struct RequestHandler<G, H> {
     pub limits: ConnectionLimits,
     pub is_tls: bool,
     pub certificate: Option<PeerCertificate>,
-    /// Attached to requests that need it, or to every request if the limits say so.
+    /// Attached to every request.
     pub connection: Arc<ConnectionInfo>,
 }
 
@@ -76,11 +79,9 @@ where
             Serves::Grpc => true,
             Serves::Http => false,
         };
-        if !to_grpc || self.limits.pass_address || needs_connection(request.uri().path()) {
-            request.extensions_mut().insert(Arc::clone(&self.connection));
-        }
+        request.extensions_mut().insert(Arc::clone(&self.connection));
         let response = if to_grpc {
-            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, &self.connection.address, request);
+            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request);
             response.await?.map(Either::Left)
         } else if let Some(refused) = self.refuse_host(&request) {
             refused.map(Either::Left).map(Either::Right)
@@ -99,26 +100,21 @@ where
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-/// `address` is that of the client.
 pub async fn call_grpc<G, B, GB>(
     grpc: &Mutex<G>,
     metrics: &Metrics,
     limits: &ConnectionLimits,
-    address: &str,
     request: Request<B>,
 ) -> Result<Response<ResponseBody<GB>>, Infallible>
 where
     G: Service<Request<RequestBody<B>>, Response = Response<GB>, Error = Infallible>,
 {
-    let counted = Call::begin(metrics, request.uri().path());
-    let timed = counted.as_ref().is_some_and(Call::is_unary).then(|| (clock::now(), request.uri().clone()));
+    let counted = Call::begin(metrics, &limits.reports, &request);
+    let stages = counted.as_ref().and_then(Call::stages).unwrap_or_else(Stages::current);
     let (parts, body) = request.into_parts();
     let body = RequestBody::new(body, &parts.headers, counted.as_ref(), metrics, &limits.unfinished);
     let response = grpc.lock().call(Request::from_parts(parts, body));
-    let (parts, body) = response.await?.into_parts();
-    if let Some((begun, uri)) = timed {
-        limits.slow_requests.answered(address, uri.path(), begun.elapsed());
-    }
+    let (parts, body) = stages.record(response).await?.into_parts();
     let body = ResponseBody::new(body, &parts.headers, counted, metrics);
     Ok(Response::from_parts(parts, body))
 }

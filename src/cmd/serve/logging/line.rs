@@ -1,4 +1,4 @@
-//! Formats one event as one line, in the two formats of etcd's logger.
+//! Formats one event as one line, in the two formats of etcd's logger or for a terminal.
 
 use std::fmt::{self, Write};
 
@@ -21,6 +21,11 @@ impl Stamp {
     #[expect(clippy::disallowed_methods, reason = "log lines bear the time of day")]
     pub fn now(zone: &TimeZone) -> Self {
         Self::at(Timestamp::now(), zone)
+    }
+
+    /// Hours, minutes and seconds.
+    fn time_of_day(&self) -> &str {
+        &self.0["2006-01-02T".len().."2006-01-02T15:04:05".len()]
     }
 
     fn at(time: Timestamp, zone: &TimeZone) -> Self {
@@ -72,6 +77,7 @@ impl Line {
         let metadata = event.metadata();
         match format {
             Format::Json => self.fill_json(stamp, metadata),
+            Format::Terminal { colour } => self.fill_terminal(stamp, metadata, colour),
             Format::Console => self.fill_console(stamp, metadata),
         }
         self.text.push('\n');
@@ -90,6 +96,19 @@ impl Line {
         push_quoted(text, &self.fields.message);
         text.push_str(&self.fields.rest);
         text.push('}');
+    }
+
+    fn fill_terminal(&mut self, stamp: &Stamp, metadata: &Metadata<'_>, colour: bool) {
+        let of_level = match *metadata.level() {
+            Level::ERROR => "\x1b[31m",
+            Level::WARN => "\x1b[33m",
+            Level::INFO => "\x1b[32m",
+            Level::DEBUG | Level::TRACE => "",
+        };
+        let [of_level, dim, reset] = if colour { [of_level, "\x1b[2m", "\x1b[0m"] } else { [""; 3] };
+        let (time, level, fields) = (stamp.time_of_day(), level(metadata), &self.fields.rest);
+        let message = self.fields.message.replace(char::is_control, " ");
+        push(&mut self.text, format_args!("{dim}{time}{reset} {of_level}{level:<5}{reset} {message}{dim}{fields}{reset}"));
     }
 
     fn fill_console(&mut self, stamp: &Stamp, metadata: &Metadata<'_>) {
@@ -125,13 +144,13 @@ fn push_caller(text: &mut String, metadata: &Metadata<'_>) {
     push(text, format_args!("{}:{}", &path[start..], metadata.line().unwrap_or(0)));
 }
 
-/// The fields of an event: its message, and the others as the inside of a JSON object, each after a
-/// comma.
+/// The fields of an event: its message, and the others in the format of the line, each after a
+/// separator.
 #[derive(Default)]
 struct Fields {
     message: String,
     rest: String,
-    spaced: bool,
+    format: Format,
     scratch: String,
 }
 
@@ -139,13 +158,18 @@ impl Fields {
     fn clear(&mut self, format: Format) {
         self.message.clear();
         self.rest.clear();
-        self.spaced = format == Format::Console;
+        self.format = format;
     }
 
     fn key(&mut self, field: &Field) {
-        self.rest.push_str(if self.spaced { ", " } else { "," });
+        let (comma, colon) = match self.format {
+            Format::Json => (",", ":"),
+            Format::Console => (", ", ": "),
+            Format::Terminal { .. } => return push(&mut self.rest, format_args!(" {}=", field.name())),
+        };
+        self.rest.push_str(comma);
         push_quoted(&mut self.rest, field.name());
-        self.rest.push_str(if self.spaced { ": " } else { ":" });
+        self.rest.push_str(colon);
     }
 
     fn number(&mut self, field: &Field, value: fmt::Arguments<'_>) {

@@ -1,5 +1,4 @@
-//! The server's log: one line for each event, as JSON or as text, without colour, to any number of
-//! outputs.
+//! The server's log: one line for each event, as JSON or as text, to any number of outputs.
 //!
 //! Events come from `tracing` macros. An event that is filtered out costs one load at its call
 //! site. A line is built in a buffer of its thread and written immediately, so that a crash loses
@@ -10,9 +9,10 @@ mod bridge;
 mod line;
 mod sink;
 
-use std::{cell::RefCell, path::PathBuf};
+use std::{cell::RefCell, path::PathBuf, sync::Arc};
 
 use jiff::tz::TimeZone;
+use parking_lot::RwLock;
 use tracing::{Event, Metadata, Subscriber, level_filters::LevelFilter, subscriber::Interest};
 use tracing_subscriber::{
     Registry,
@@ -24,6 +24,7 @@ use self::{
     sink::Sink,
 };
 use super::config::ConfigError;
+use crate::core::config::LogLevel as Level;
 
 /// Target of events that end the server. They have the level `fatal` and are logged at every
 /// `--log-level`.
@@ -33,24 +34,16 @@ pub const FATAL: &str = "fatal";
 /// logged from level error upwards.
 const OWN_TARGETS: [&str; 2] = [env!("CARGO_CRATE_NAME"), "raft"];
 
-/// Lowest level shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Level {
-    Debug,
-    Info,
-    Warn,
-    Error,
-    /// Only events with target [`FATAL`].
-    Fatal,
-}
-
 /// Format of a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Format {
     /// One JSON object.
+    #[default]
     Json,
     /// Columns separated by tabs, with the fields as an object at the end.
     Console,
+    /// For people: time of day, level, message, and fields as `name=value`.
+    Terminal { colour: bool },
 }
 
 /// An output of the log.
@@ -90,20 +83,25 @@ impl Default for LogConfig {
     }
 }
 
-/// Installs the logger for the whole process. Can be called once.
+/// Installs the logger for the whole process. Can be called once. Returns a function that changes its
+/// level.
 ///
 /// # Errors
 /// [`ConfigError::LogFile`] if a file can't be opened.
-pub fn install(config: &LogConfig) -> anyhow::Result<()> {
+pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
     let layer = LogLayer::new(config)?;
+    let level = Arc::clone(&layer.level);
     tracing::subscriber::set_global_default(Registry::default().with(layer))?;
     bridge::install();
-    Ok(())
+    Ok(move |new| {
+        *level.write() = new;
+        tracing::callsite::rebuild_interest_cache();
+    })
 }
 
 /// Writes events as lines.
 struct LogLayer {
-    level: Level,
+    level: Arc<RwLock<Level>>,
     format: Format,
     sink: Sink,
     zone: TimeZone,
@@ -112,7 +110,7 @@ struct LogLayer {
 impl LogLayer {
     fn new(config: &LogConfig) -> Result<Self, ConfigError> {
         let sink = Sink::open(&config.outputs, config.rotation.as_ref())?;
-        Ok(Self { level: config.level, format: config.format, sink, zone: TimeZone::system() })
+        Ok(Self { level: Arc::new(RwLock::new(config.level)), format: config.format, sink, zone: TimeZone::system() })
     }
 
     fn shows(&self, metadata: &Metadata<'_>) -> bool {
@@ -127,11 +125,13 @@ impl LogLayer {
         // Most warnings of libraries are about data from a connection, one for each frame. So a
         // client could fill the disk with them.
         let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
-        *metadata.level() <= self.filter() && self.level != Level::Fatal && (is_own || *metadata.level() <= tracing::Level::ERROR)
+        *metadata.level() <= self.filter()
+            && *self.level.read() != Level::Fatal
+            && (is_own || *metadata.level() <= tracing::Level::ERROR)
     }
 
     fn filter(&self) -> LevelFilter {
-        match self.level {
+        match *self.level.read() {
             Level::Debug => LevelFilter::DEBUG,
             Level::Info => LevelFilter::INFO,
             Level::Warn => LevelFilter::WARN,

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `Authorization: TOKEN` or `Bearer TOKEN` | `authorization` |
 //! | `Grpc-Metadata-NAME` | `NAME`, such as `hasleader` |
+//! | `traceparent`, `tracestate` | the same |
 //! | `Grpc-Timeout: 500m` | the time limit of the call |
 
 use std::time::Duration;
@@ -15,8 +16,8 @@ use tonic::Status;
 pub fn of(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {
-        if name == AUTHORIZATION {
-            metadata.append(AUTHORIZATION, value.clone());
+        if name == AUTHORIZATION || name == "traceparent" || name == "tracestate" {
+            metadata.append(name, value.clone());
         } else if let Some(name) = name.as_str().strip_prefix("grpc-metadata-")
             && let Ok(name) = HeaderName::from_bytes(name.as_bytes())
         {

@@ -187,8 +187,7 @@ impl Gateway {
         if let Some(connection) = connection {
             request.extensions_mut().insert(Arc::clone(connection));
         }
-        let address = connection.map_or("", |connection| &connection.address);
-        let response: Result<_, Infallible> = call_grpc(grpc, metrics, limits, address, request).await;
+        let response: Result<_, Infallible> = call_grpc(grpc, metrics, limits, request).await;
         let Ok(response) = response;
         response
     }

@@ -94,6 +94,8 @@ impl Recorder {
 }
 
 impl Inbound for Recorder {
+    fn link_event(&self, _: u64, _: super::LinkEvent) {}
+
     fn deliver(&self, messages: Vec<wire::Message>) {
         self.0.lock().messages.extend(messages);
     }

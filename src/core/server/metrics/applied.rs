@@ -4,6 +4,7 @@
 use super::Metrics;
 use crate::core::state::{
     apply::{Effect, OpReply, Reply},
+    mvcc::{ChangeKind, RevisionChanges},
     refusal::Refusal,
 };
 
@@ -39,7 +40,9 @@ impl AppliedCounts {
     }
 
     /// Adds the batch to the metrics.
-    pub fn add_to(self, metrics: &Metrics, effects: &[Effect]) {
+    pub fn add_to(self, metrics: &Metrics, revisions: &[RevisionChanges], effects: &[Effect]) {
+        let puts = revisions.iter().flat_map(|revision| &revision.changes).filter(|change| change.kind == ChangeKind::Put);
+        metrics.put_size.add(puts.map(|put| put.record.len() as i64).sum());
         for (counter, count) in
             [(&metrics.put, self.puts), (&metrics.delete, self.deletes), (&metrics.range, self.ranges), (&metrics.txn, self.txns)]
         {

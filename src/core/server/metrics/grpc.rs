@@ -56,6 +56,8 @@ pub struct GrpcMethod {
 
 /// Metrics of one method.
 pub struct MethodMetrics {
+    /// Service and method, such as `etcdserverpb.KV/Put`.
+    pub name: String,
     pub kind: CallKind,
     pub started: IntCounter,
     pub messages_received: IntCounter,
@@ -101,6 +103,7 @@ impl GrpcMetrics {
             let labels = [method.kind.label(), &method.service, &method.name];
             let with_code = |code: &&str| handled.with_label_values(&[labels[0], labels[1], labels[2], code]);
             let metrics = MethodMetrics {
+                name: format!("{}/{}", method.service, method.name),
                 kind: method.kind,
                 started: started.with_label_values(&labels),
                 messages_received: received.with_label_values(&labels),

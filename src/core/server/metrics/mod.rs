@@ -5,7 +5,9 @@
 
 mod applied;
 mod grpc;
+mod peers;
 mod process;
+mod requests;
 mod snapshots;
 
 use parking_lot::Mutex;
@@ -18,6 +20,8 @@ pub use applied::AppliedCounts;
 pub use grpc::{CallKind, GRPC_CODES, GrpcMethod, GrpcMetrics, MethodMetrics};
 use process::ProcessMetrics;
 pub use process::fd_limit;
+
+use crate::core::config::ServerConfig;
 
 /// Bounds of a histogram: `count` bounds, starting at `first`, each `factor` times the previous
 /// one.
@@ -102,6 +106,8 @@ metrics! {
     // Metrics that etcd does not have.
     tls_expiry: IntGaugeVec("quorate_tls_expiry_timestamp_seconds", ["port", "kind", "file"]), "When a TLS file expires, in seconds since 1970: the earliest expiry of its certificates or lists";
     connections_closed: IntCounterVec("quorate_client_connections_closed_total", ["reason"]), "Connections that the server closed to free space for others";
+    writes_waiting: IntGauge("quorate_writes_waiting"), "Writes that wait for capacity";
+    writes_refused: IntCounter("quorate_writes_refused_total"), "Writes that were refused because the member is overloaded";
 
     // Proposals.
     proposals_committed: IntGauge("etcd_server_proposals_committed_total"), "Index of the last committed entry";
@@ -128,7 +134,7 @@ metrics! {
 
     // The disk.
     wal_fsync_duration: Histogram("etcd_disk_wal_fsync_duration_seconds", exp(0.001, 2.0, 14)), "Time to sync the log";
-    wal_write_duration: Histogram("etcd_disk_wal_write_duration_seconds", exp(0.001, 2.0, 14)), "Time to write to the log";
+    wal_write_duration: Histogram("etcd_disk_wal_write_duration_seconds", exp(0.001, 2.0, 14)), "Time to write to the log, with the sync";
     wal_write_bytes: IntGauge("etcd_disk_wal_write_bytes_total"), "Bytes written to the log";
     backend_commit_duration: Histogram("etcd_disk_backend_commit_duration_seconds", exp(0.001, 2.0, 14)), "Time to commit to the backend";
     backend_commit_write_duration: Histogram("etcd_debugging_disk_backend_commit_write_duration_seconds", exp(0.001, 2.0, 14)), "Time to write in a commit to the backend";
@@ -137,7 +143,7 @@ metrics! {
     defrag_inflight: IntGauge("etcd_disk_defrag_inflight"), "Whether the backend is being defragmented, 1 or 0";
     snap_db_save_duration: Histogram("etcd_snap_db_save_total_duration_seconds", exp(0.1, 2.0, 10)), "Time to save a received snapshot";
     snap_db_fsync_duration: Histogram("etcd_snap_db_fsync_duration_seconds", exp(0.001, 2.0, 14)), "Time to sync a received snapshot";
-    snap_fsync_duration: Histogram("etcd_snap_fsync_duration_seconds", exp(0.001, 2.0, 14)), "Time to sync a snapshot's header";
+    snap_fsync_duration: Histogram("etcd_snap_fsync_duration_seconds", exp(0.001, 2.0, 14)), "Time to make a received snapshot the current state file";
 
     // The store.
     put: IntCounter("etcd_mvcc_put_total"), "Puts applied";
@@ -151,8 +157,8 @@ metrics! {
     hash_rev_duration: Histogram("etcd_mvcc_hash_rev_duration_seconds", exp(0.01, 2.0, 15)), "Time to hash the store at a revision";
     current_revision: IntGauge("etcd_debugging_mvcc_current_revision"), "Revision of the store";
     compact_revision: IntGauge("etcd_debugging_mvcc_compact_revision"), "Revision of the last compaction, -1 if there was none";
-    keys: IntGauge("etcd_debugging_mvcc_keys_total"), "Keys that live";
-    put_size: IntGauge("etcd_debugging_mvcc_total_put_size_in_bytes"), "Bytes put since the start";
+    keys: IntGauge("etcd_debugging_mvcc_keys_total"), "Keys that exist at the current revision";
+    put_size: IntGauge("etcd_debugging_mvcc_total_put_size_in_bytes"), "Bytes of records that were put since the start";
     compaction_keys: IntCounter("etcd_debugging_mvcc_db_compaction_keys_total"), "Records removed by compactions";
     compaction_last: IntGauge("etcd_debugging_mvcc_db_compaction_last"), "When the last compaction ended, in seconds since 1970";
     compaction_pause: Histogram("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", exp(1.0, 2.0, 13)), "Time of one step of a compaction";
@@ -160,7 +166,7 @@ metrics! {
 
     // Watchers.
     events: IntCounter("etcd_debugging_mvcc_events_total"), "Events sent to watchers";
-    pending_events: IntGauge("etcd_debugging_mvcc_pending_events_total"), "Events that wait to be sent";
+    pending_events: IntGauge("etcd_debugging_mvcc_pending_events_total"), "Responses with events that wait to be sent";
     watch_streams: IntGauge("etcd_debugging_mvcc_watch_stream_total"), "Watch streams";
     watchers: IntGauge("etcd_debugging_mvcc_watcher_total"), "Watchers";
     slow_watchers: IntGauge("etcd_debugging_mvcc_slow_watcher_total"), "Watchers that are behind";
@@ -214,6 +220,18 @@ impl Metrics {
     pub fn set_member_id(&self, id: u64) {
         self.id.reset();
         self.id.with_label_values(&[&format!("{id:x}")]).set(1);
+    }
+
+    /// Reports which of etcd's feature gates are in effect.
+    pub fn set_features(&self, config: &ServerConfig) {
+        for (name, is_on) in [
+            ("InitialCorruptCheck", config.initial_corrupt_check),
+            ("LeaseCheckpoint", config.lease_checkpoint),
+            ("LeaseCheckpointPersist", config.lease_checkpoint),
+            ("PriorityRequest", true),
+        ] {
+            self.feature_enabled.with_label_values(&[name, "ALPHA"]).set(i64::from(is_on));
+        }
     }
 
     /// Sets the cluster version, such as `3.7`, and removes the previous one.

@@ -144,6 +144,7 @@ impl Applier {
                 let mut reads = reads(proposal.id);
                 let mut done = self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
                 done.id = proposal.id;
+                done.operation = Some(proposal.command.name());
                 done
             }
             EntryKind::ConfChange => self.conf_change(entry)?,
@@ -420,16 +421,16 @@ impl Applied {
     }
 
     fn refused(refusal: Refusal) -> Self {
-        Self { id: 0, outcome: Err(refusal), read_bytes: 0, changes: None, effects: Vec::new() }
+        Self { id: 0, operation: None, outcome: Err(refusal), read_bytes: 0, changes: None, effects: Vec::new() }
     }
 
     fn op(reply: OpReply, reads: &Reads, changes: Option<RevisionChanges>) -> Self {
         let reply = if reads.is_incomplete() { Reply::OpTooLarge(reply) } else { Reply::Op(reply) };
-        Self { id: 0, outcome: Ok(reply), read_bytes: reads.bytes(), changes, effects: Vec::new() }
+        Self { id: 0, operation: None, outcome: Ok(reply), read_bytes: reads.bytes(), changes, effects: Vec::new() }
     }
 
     fn done(reply: Reply, effects: Vec<Effect>) -> Self {
-        Self { id: 0, outcome: Ok(reply), read_bytes: 0, changes: None, effects }
+        Self { id: 0, operation: None, outcome: Ok(reply), read_bytes: 0, changes: None, effects }
     }
 }
 

@@ -77,6 +77,26 @@ pub struct ClusterOrigin {
 const TAG_HEADER: u32 = 100;
 
 impl Command {
+    /// The name of the operation, for metrics and logs.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Put(_) => "Put",
+            Self::DeleteRange(_) => "DeleteRange",
+            Self::Txn(_) => "Txn",
+            Self::Compact(_) => "Compaction",
+            Self::LeaseGrant(_) => "LeaseGrant",
+            Self::LeaseRevoke(_) | Self::LeaseExpire(_) => "LeaseRevoke",
+            Self::Alarm(_) => "Alarm",
+            Self::LeaseCheckpoint(_) => "LeaseCheckpoint",
+            Self::ClusterVersion(_) => "ClusterVersionSet",
+            Self::MemberAttributes(_) => "ClusterMemberAttrSet",
+            Self::MemberUpdate(_) => "MemberUpdate",
+            Self::ClusterOrigin(_) => "ClusterOriginSet",
+            Self::Migration(_) => "Migration",
+            Self::Auth(_) => "Auth",
+        }
+    }
+
     fn tag(&self) -> u32 {
         match self {
             Self::Put(_) => 4,
@@ -97,7 +117,8 @@ impl Command {
         }
     }
 
-    fn body_len(&self) -> usize {
+    /// The size of the encoded operation, in bytes.
+    pub fn body_len(&self) -> usize {
         match self {
             Self::Put(m) => Message::encoded_len(m),
             Self::DeleteRange(m) => Message::encoded_len(m),

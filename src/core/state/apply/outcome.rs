@@ -16,6 +16,8 @@ use crate::core::raft::Configuration;
 pub struct Applied {
     /// The proposal's id. 0 for an entry without a proposal.
     pub id: u64,
+    /// The name of its command, if it has one.
+    pub operation: Option<&'static str>,
     pub outcome: Result<Reply, Refusal>,
     /// Bytes that were read for the reply.
     pub read_bytes: usize,

@@ -14,6 +14,7 @@ mod event;
 mod flush;
 mod gaps;
 mod hash;
+mod key_count;
 mod kv_list;
 mod range;
 mod received;

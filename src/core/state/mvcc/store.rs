@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
+    key_count::KeyCount,
     record::{decode_record, delete_event_record},
     view::View,
 };
@@ -45,6 +46,7 @@ pub struct MvccStore {
     between: Mutex<()>,
     /// See [`Self::bytes_of_kept_deletes`]: the compact revision, and the bytes at it.
     kept_deletes: Mutex<(i64, usize)>,
+    pub(super) key_count: Mutex<KeyCount>,
 }
 
 impl MvccStore {
@@ -55,7 +57,14 @@ impl MvccStore {
     pub fn open(backend: Arc<Backend>) -> Result<Self> {
         let StoredRevisions { current, compact, .. } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let (current, compact) = (AtomicI64::new(current), AtomicI64::new(compact));
-        Ok(Self { backend, current, compact, between: Mutex::default(), kept_deletes: Mutex::new((NEVER_COMPACTED, 0)) })
+        Ok(Self {
+            backend,
+            current,
+            compact,
+            between: Mutex::default(),
+            key_count: Mutex::default(),
+            kept_deletes: Mutex::new((NEVER_COMPACTED, 0)),
+        })
     }
 
     /// Replaces the contents by those of a received snapshot, and continues with its revisions.
@@ -89,7 +98,7 @@ impl MvccStore {
         self.compact.load(Ordering::SeqCst)
     }
 
-    /// Makes a finished write transaction readable.
+    /// Makes revisions up to `main` readable.
     pub(super) fn publish(&self, main: i64) {
         self.current.store(main, Ordering::SeqCst);
     }

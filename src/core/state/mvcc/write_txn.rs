@@ -62,6 +62,8 @@ pub struct WriteTxn<'a> {
     reads_only: bool,
     /// Number of changes so far.
     sub: u32,
+    /// Keys created so far, minus keys deleted.
+    added_keys: i64,
     changes: Vec<Change>,
     deletes: DeleteEncoder,
 }
@@ -78,6 +80,7 @@ impl<'a> WriteTxn<'a> {
             before,
             reads_only: false,
             sub: 0,
+            added_keys: 0,
             changes: Vec::new(),
             deletes: DeleteEncoder::default(),
         }
@@ -147,6 +150,7 @@ impl<'a> WriteTxn<'a> {
     pub fn put(&mut self, key: &Bytes, value: &[u8], lease: i64, previous: Option<&Found>) -> Revision {
         self.disk.get_mut().gaps.lock().remove(key);
         let revision = self.next();
+        self.added_keys += i64::from(previous.is_none());
         let version = match previous {
             Some(found) => Version { create: found.version.create, version: found.version.version + 1, lease, tombstone: false },
             None => Version { create: revision.main, version: 1, lease, tombstone: false },
@@ -168,6 +172,7 @@ impl<'a> WriteTxn<'a> {
     /// Deletes `key`, which must exist.
     pub fn delete(&mut self, key: &Bytes) -> Revision {
         let revision = self.next();
+        self.added_keys -= 1;
         let DeleteRecords { key, tombstone, event } = self.deletes.encode(key, revision.main);
         self.changes.push(Change { kind: ChangeKind::Delete, key: key.clone(), record: event, creates: false });
         self.state.active.insert(key, revision, Version::TOMBSTONE, tombstone);
@@ -202,7 +207,7 @@ impl<'a> WriteTxn<'a> {
         }
         let revision = self.main();
         assert_eq!(self.store.current_revision(), self.before, "one write transaction at a time");
-        self.store.publish(revision);
+        self.store.publish_write(revision, self.added_keys);
         Some(RevisionChanges { revision, changes: self.changes })
     }
 

@@ -65,6 +65,11 @@ impl Snapshots {
         older.retain(|commit| Arc::strong_count(commit) > 1);
     }
 
+    fn count(&self) -> usize {
+        let readers = |commit: &Arc<u64>| Arc::strong_count(commit) - 1;
+        self.older.lock().iter().map(readers).sum::<usize>() + readers(&self.newest.load())
+    }
+
     /// Returns the file size at the oldest commit that is still being read. `None` if only the
     /// newest one is.
     fn oldest(&self) -> Option<u64> {
@@ -285,6 +290,10 @@ impl Durable for Lmdb {
 
     fn grown_under_snapshot(&self) -> u64 {
         self.snapshots.oldest().map_or(0, |before| allocated(&self.env).saturating_sub(before))
+    }
+
+    fn open_snapshots(&self) -> usize {
+        self.snapshots.count()
     }
 
     fn copy_compacted(&self, target: &Path) -> Result<()> {

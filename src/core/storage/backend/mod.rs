@@ -98,6 +98,10 @@ pub trait Durable: Send + Sync + 'static {
     fn grown_under_snapshot(&self) -> u64 {
         0
     }
+    /// Returns the number of open snapshots, if they are counted.
+    fn open_snapshots(&self) -> usize {
+        0
+    }
     /// Writes a synced copy without unused pages to a new file. A store without files returns an
     /// error.
     fn copy_compacted(&self, target: &Path) -> Result<()>;

@@ -52,7 +52,9 @@ impl HealthFacts for Healthy {
     fn raft_status(&self) -> String {
         "{}".to_owned()
     }
-    fn refresh(&self, _: &Metrics) {}
+    fn refresh<'a>(&'a self, _: &'a Metrics) -> futures_util::future::BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }
 
 impl HttpHandler<Incoming> for HttpService {

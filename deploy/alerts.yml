@@ -1,0 +1,89 @@
+# Alert rules for Prometheus. Each cluster is one job, with "quorate" in its name.
+# docs/operations.md says what to do for each alert.
+groups:
+  - name: quorate
+    rules:
+      - alert: QuorateMemberDown
+        expr: up{job=~".*quorate.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+
+      - alert: QuorateNoQuorum
+        expr: sum by (job) (up{job=~".*quorate.*"}) <= count by (job) (up{job=~".*quorate.*"}) / 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Half or more of the members of {{ $labels.job }} do not answer."
+
+      - alert: QuorateNoLeader
+        expr: etcd_server_has_leader{job=~".*quorate.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader."
+
+      - alert: QuoratePeerUnreachable
+        expr: etcd_network_active_peers{job=~".*quorate.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to member {{ $labels.Remote }}."
+
+      - alert: QuorateFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m]) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen 4 or more leaders in 15 minutes."
+
+      - alert: QuorateSlowNetwork
+        expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to member {{ $labels.To }} take more than 150 ms."
+
+      - alert: QuorateSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs of the log of {{ $labels.instance }} take more than 500 ms."
+
+      - alert: QuorateOverloaded
+        expr: rate(quorate_writes_refused_total{job=~".*quorate.*"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes because too many arrive."
+
+      - alert: QuorateRequestsFail
+        expr: sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "More than 5 % of the requests to {{ $labels.instance }} fail."
+
+      - alert: QuorateLowSpace
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*quorate.*"} / etcd_server_quota_backend_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80 % of its quota."
+
+      - alert: QuorateAlarm
+        expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms{job=~".*quorate.*"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes are refused, because member {{ $labels.server_id }} has the alarm {{ $labels.alarm_type }}."
+
+      - alert: QuorateCertificateExpires
+        expr: quorate_tls_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.file }} of {{ $labels.instance }} expires within 7 days."

@@ -1,0 +1,37 @@
+//! Metrics of the links to other members, labelled with their ids as in etcd.
+
+use super::Metrics;
+use crate::core::peer::LinkEvent;
+
+impl Metrics {
+    /// Counts an event on the link from this member, `own`, to `peer`.
+    pub fn link_event(&self, own: u64, peer: u64, event: LinkEvent) {
+        let peer = format!("{peer:x}");
+        let label = &[peer.as_str()];
+        match event {
+            LinkEvent::Sent { bytes } => self.peer_sent_bytes.with_label_values(label).inc_by(bytes as u64),
+            LinkEvent::Received { bytes } => self.peer_received_bytes.with_label_values(label).inc_by(bytes as u64),
+            LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(label).inc(),
+            LinkEvent::ReceiveFailed => self.peer_received_failures.with_label_values(label).inc(),
+            LinkEvent::Disconnected => self.disconnected_peers.with_label_values(&[&format!("{own:x}"), &peer]).inc(),
+            LinkEvent::RoundTrip(took) => self.peer_round_trip.with_label_values(label).observe(took.as_secs_f64()),
+        }
+    }
+
+    /// Sets the known members, each with whether it is connected.
+    pub fn set_peers(&self, own: u64, members: impl Iterator<Item = (u64, bool)>) {
+        let _not_during_a_scrape = self.rendering.lock();
+        self.known_peers.reset();
+        self.active_peers.reset();
+        let local = format!("{own:x}");
+        for (id, is_connected) in members {
+            let remote = format!("{id:x}");
+            self.known_peers.with_label_values(&[&local, &remote]).set(1);
+            if id != own {
+                self.active_peers.with_label_values(&[&local, &remote]).set(i64::from(is_connected));
+                // Prometheus sees the first failure as an increase only if the series existed before.
+                self.peer_sent_failures.with_label_values(&[&remote]);
+            }
+        }
+    }
+}

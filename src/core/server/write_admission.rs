@@ -1,0 +1,157 @@
+//! Limits the writes in progress, so that an overloaded member keeps its speed.
+//!
+//! ```text
+//! connection A: w w w w w ─┐
+//! connection B: w ─────────┼─► CAPACITY ─► raft ─► apply
+//! connection C: w w ───────┘               ▲
+//! revocations, compaction, alarms, members ┘
+//! ```
+//!
+//! - A write takes a part of [`CAPACITY`] until it is applied. So the queues behind it stay short,
+//!   and commands that an operator needs pass quickly.
+//! - Further writes wait. Connections take turns, so a client with few requests is served soon.
+//! - A write that has waited for [`WAIT_MAX`] in a long queue is refused. It is not refused at once,
+//!   because clients would send it again at once, and the refusals would use up the CPU.
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use quorate_proto::etcdserverpb::{TxnRequest, request_op::Request};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+
+use super::Unavailable;
+use crate::core::{clock::Clock, state::apply::Command};
+
+/// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
+const CAPACITY: usize = 8192;
+/// Bytes that cost as much as an operation.
+const BYTES_PER_COST: usize = 4096;
+/// How long a write waits in a long queue.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+/// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
+/// request timeout.
+const SHORT_QUEUE: usize = 256;
+
+/// See the module.
+pub struct WriteAdmission {
+    capacity: Arc<Semaphore>,
+    /// Each waiting write has a clone.
+    waiting: Arc<()>,
+    /// For writes without a connection.
+    local: WriteQueue,
+}
+
+/// The waiting writes of one connection. Only the first one competes with other connections.
+#[derive(Default)]
+pub struct WriteQueue(Mutex<()>);
+
+/// A write's part of the capacity.
+pub type WritePermit = OwnedSemaphorePermit;
+
+impl Default for WriteAdmission {
+    fn default() -> Self {
+        Self { capacity: Arc::new(Semaphore::new(CAPACITY)), waiting: Arc::default(), local: WriteQueue::default() }
+    }
+}
+
+impl WriteAdmission {
+    /// Waits until a write with this [`cost_of`] may be proposed.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] after [`WAIT_MAX`] in a long queue, or after `timeout`.
+    pub async fn admit(
+        &self,
+        cost: u32,
+        queue: Option<&WriteQueue>,
+        clock: &Clock,
+        timeout: Duration,
+    ) -> Result<WritePermit, Unavailable> {
+        if self.waiting() == 0
+            && let Ok(permit) = Arc::clone(&self.capacity).try_acquire_many_owned(cost)
+        {
+            return Ok(permit);
+        }
+        // In a box, so that writes that do not wait need no space for it.
+        Box::pin(self.wait(cost, queue.unwrap_or(&self.local), clock, timeout)).await
+    }
+
+    /// The number of writes that wait.
+    pub fn waiting(&self) -> usize {
+        Arc::strong_count(&self.waiting) - 1
+    }
+
+    async fn wait(&self, cost: u32, queue: &WriteQueue, clock: &Clock, timeout: Duration) -> Result<WritePermit, Unavailable> {
+        let _counted = Arc::clone(&self.waiting);
+        let deadline = clock.now() + timeout;
+        let mut acquire = pin!(async {
+            let _first = queue.0.lock().await;
+            Arc::clone(&self.capacity).acquire_many_owned(cost).await.expect("the semaphore is never closed")
+        });
+        loop {
+            if let Ok(permit) = clock.timeout(WAIT_MAX, &mut acquire).await {
+                return Ok(permit);
+            }
+            if self.waiting() > SHORT_QUEUE || clock.now() >= deadline {
+                return Err(Unavailable::TooManyRequests);
+            }
+        }
+    }
+}
+
+/// Returns the part of the capacity that a command takes. `None` if it has priority and never waits.
+pub fn cost_of(command: &Command) -> Option<u32> {
+    let operations = match command {
+        Command::Put(_) | Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
+        Command::Txn(txn) => count_operations(txn),
+        _ => return None,
+    };
+    // The largest write leaves space for others.
+    Some((1 + operations + command.body_len() / BYTES_PER_COST).min(CAPACITY / 2) as u32)
+}
+
+/// Counts the operations of a transaction with its larger branch.
+fn count_operations(txn: &TxnRequest) -> usize {
+    let [success, failure]: [usize; 2] = [&txn.success, &txn.failure].map(|ops| {
+        ops.iter().map(|op| if let Some(Request::RequestTxn(nested)) = &op.request { count_operations(nested) } else { 1 }).sum()
+    });
+    txn.compare.len() + success.max(failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::core::clock::{SimulatedClock, now};
+
+    const ALL: u32 = CAPACITY as u32;
+    const TIMEOUT: Duration = Duration::from_secs(7);
+
+    #[test]
+    fn connections_take_turns() {
+        let clock = Clock::Simulated(Arc::new(SimulatedClock::new(now(), 0)));
+        let (admission, busy, quiet) = (WriteAdmission::default(), WriteQueue::default(), WriteQueue::default());
+        let mut writes =
+            [&busy, &busy, &busy, &busy, &quiet].map(|queue| Box::pin(admission.admit(ALL, Some(queue), &clock, TIMEOUT).fuse()));
+        let mut order = Vec::new();
+        for _ in 0..writes.len() {
+            let admitted: Vec<_> = writes.iter_mut().map(FutureExt::now_or_never).collect();
+            order.extend(admitted.iter().position(|permit| matches!(permit, Some(Ok(_)))));
+        }
+        assert_eq!(order, [0, 1, 4, 2, 3]);
+    }
+
+    #[test]
+    fn only_long_queues_refuse_before_the_timeout() {
+        let start = now();
+        let time = Arc::new(SimulatedClock::new(start, 0));
+        let (admission, clock) = (WriteAdmission::default(), Clock::Simulated(Arc::clone(&time)));
+        let _full = admission.admit(ALL, None, &clock, TIMEOUT).now_or_never().unwrap().unwrap();
+        let mut writes: Vec<_> =
+            (0..SHORT_QUEUE + 10).map(|_| Box::pin(admission.admit(1, None, &clock, TIMEOUT).fuse())).collect();
+        let mut refused_after = |wait| {
+            time.set(start + wait, 0);
+            writes.iter_mut().filter_map(FutureExt::now_or_never).filter(Result::is_err).count()
+        };
+        assert_eq!([Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, TIMEOUT].map(&mut refused_after), [0, 10, 0, SHORT_QUEUE]);
+    }
+}

@@ -1,0 +1,84 @@
+//! Reports calls when they end: slow ones to the log, and sampled ones as [`traces`](super::traces).
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use http::HeaderMap;
+use tonic::Code;
+
+use super::{
+    rejections::LogLimit,
+    traces::{CallSpan, Traces},
+};
+use crate::core::{
+    clock,
+    server::{
+        Stages,
+        metrics::{CallKind, MethodMetrics},
+    },
+};
+
+/// Where calls are reported.
+pub struct CallReports {
+    /// `--warning-unary-request-duration`.
+    slow_after: Duration,
+    lines: LogLimit,
+    traces: Option<Arc<Traces>>,
+}
+
+/// The report of a call in progress.
+pub struct CallReport {
+    reports: Arc<CallReports>,
+    client: Arc<str>,
+    start: Instant,
+    pub stages: Stages,
+    span: Option<Box<CallSpan>>,
+}
+
+impl CallReports {
+    pub fn new(slow_after: Duration, traces: Option<Arc<Traces>>) -> Self {
+        Self { slow_after, lines: LogLimit::default(), traces }
+    }
+
+    /// Begins the report of a call from the address `client`.
+    pub fn begin(self: &Arc<Self>, method: &MethodMetrics, headers: &HeaderMap, client: Arc<str>) -> CallReport {
+        let span = self.traces.as_ref().and_then(|traces| traces.begin(&method.name, headers, &client)).map(Box::new);
+        let start = clock::now();
+        CallReport { reports: Arc::clone(self), client, start, stages: Stages::new(start), span }
+    }
+}
+
+impl CallReport {
+    /// Reports the end of the call, and returns how long it took.
+    pub fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
+        let (end, is_unary) = (clock::now(), method.kind == CallKind::Unary);
+        if let Some(span) = self.span.take() {
+            span.end(code, &if is_unary { self.stages.durations(end) } else { Vec::new() });
+        }
+        if is_unary && end - self.start > self.reports.slow_after {
+            self.log_slow(&method.name, code, end);
+        }
+        end - self.start
+    }
+
+    /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.
+    fn log_slow(&self, method: &str, code: Code, end: Instant) {
+        let Some(left_out) = self.reports.lines.admit() else { return };
+        let stages = self.stages.durations(end);
+        let slowest = stages.iter().max_by_key(|(_, took)| *took).map(|(stage, _)| stage.name());
+        let stages: Vec<_> = stages.iter().map(|(stage, took)| format!("{} {took:.1?}", stage.name())).collect();
+        tracing::warn!(
+            "remote-addr" = &*self.client,
+            method = format!("/{method}"),
+            ?code,
+            took = ?(end - self.start),
+            expected = ?self.reports.slow_after,
+            "slowest-stage" = slowest,
+            stages = stages.join(", "),
+            left_out,
+            "request took too long"
+        );
+    }
+}

@@ -1,0 +1,47 @@
+//! The log names the slow stage of a request, and its level can be changed.
+
+use std::time::Duration;
+
+use http::Request;
+use http_body_util::Full;
+use quorate_proto::etcdserverpb::PutRequest;
+use tokio::time::timeout;
+
+use super::WITHIN;
+use crate::{
+    common::{Cluster, Member, put, wait_until},
+    gateway::{enable_users, send},
+};
+
+async fn wait_for_line(member: &Member, parts: &[&str]) {
+    let is_logged = async || member.log_text().lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    wait_until(WITHIN, &format!("a line with {parts:?}"), is_logged).await;
+}
+
+#[tokio::test]
+async fn slow_request_is_logged_with_its_stage_when_the_client_gives_up() {
+    let mut cluster = Cluster::start(2, &["--warning-apply-duration=1us"]).await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", "value").await;
+    wait_for_line(&cluster.members[0], &["apply request took too long", r#""operation":"Put""#]).await;
+    cluster.members[1].pause();
+    timeout(Duration::from_secs(2), clients.kv.put(PutRequest { key: "key".into(), ..Default::default() })).await.unwrap_err();
+    wait_for_line(&cluster.members[0], &["KV/Put", "Cancelled", r#""slowest-stage":"replicate and sync""#]).await;
+}
+
+#[tokio::test]
+async fn root_can_change_the_log_level() {
+    let cluster = Cluster::single().await;
+    let (member, endpoint) = (&cluster.members[0], cluster.members[0].endpoint());
+    let set = async |token: &str, body: &'static str| {
+        let request = Request::put("/config/local/log").header("host", "localhost").header("authorization", token);
+        send(&endpoint, request.body(Full::new(body.into())).unwrap()).await.status()
+    };
+    assert_eq!(set("", r#"{"Level":"LOUD"}"#).await, 400);
+    assert!(!member.log_text().contains(r#""level":"debug""#));
+    assert_eq!(set("", r#"{"Level":"DEBUG"}"#).await, 204);
+    let token = enable_users(&endpoint).await;
+    wait_for_line(member, &[r#""level":"debug""#, "flushed"]).await;
+    assert_eq!(set("", r#"{"level":"error"}"#).await, 401);
+    assert_eq!(set(&token, r#"{"level":"error"}"#).await, 204);
+}

@@ -1,0 +1,105 @@
+//! Metrics change when their events happen.
+
+use quorate_proto::etcdserverpb::{HashRequest, RangeRequest};
+
+use super::{WITHIN, get, scrape, total, wait_until_positive};
+use crate::{
+    common::{Clients, Cluster, Member, StoreWatch, put, wait_until},
+    snapshots::quorate,
+};
+
+/// Parts of the names of metrics that may be 0 in a healthy and idle cluster.
+const MAY_BE_ZERO: &[&str] =
+    &["fail", "slow", "refused", "waiting", "pending", "inflight", "in_progress", "open_read", "learner", "etcd_snap_"];
+
+fn run(member: &Member, line: &str) {
+    quorate(&format!("--endpoints={} {line}", member.endpoint()).split(' ').collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn no_metric_stays_at_zero() {
+    let cluster = Cluster::start(3, &["--metrics=extensive", "--election-timeout=3000"]).await;
+    let leader = &cluster.members[cluster.leader().await];
+    let mut clients = Clients::to(&leader.endpoint()).await;
+    let _watch = StoreWatch::open(&mut clients, 1).await;
+    let save = format!("snapshot save {}", cluster.dir().join("snapshot.db").display());
+    let lines = [
+        "lease grant 1",
+        "put a 1",
+        "put a 2",
+        "put b 1",
+        "del b",
+        "get a",
+        "compaction 4",
+        "endpoint hashkv",
+        "defrag",
+        "lock name true",
+        &save,
+    ];
+    lines.iter().for_each(|line| run(leader, line));
+    clients.maintenance.hash(HashRequest {}).await.unwrap();
+    clients.lease.lease_grant(quorate_proto::etcdserverpb::LeaseGrantRequest { id: 7, ttl: 600 }).await.unwrap();
+    run(leader, "lease keep-alive --once 7");
+    for path in ["/health", "/readyz"] {
+        assert_eq!(get(&leader.endpoint(), path).await.0, 200);
+    }
+
+    let text = scrape(leader).await;
+    let listed = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
+    // Metrics with labels are listed only after their first event.
+    let with_labels = [
+        "etcd_network_active_peers",
+        "etcd_network_known_peers",
+        "etcd_network_peer_received_bytes_total",
+        "etcd_network_peer_round_trip_time_seconds",
+        "etcd_network_peer_sent_bytes_total",
+        "etcd_server_apply_duration_seconds",
+        "etcd_server_client_requests_total",
+        "etcd_server_feature_enabled",
+        "etcd_server_range_duration_seconds",
+        "etcd_server_request_duration_seconds",
+    ];
+    for name in listed.chain(with_labels).filter(|name| !MAY_BE_ZERO.iter().any(|part| name.contains(part))) {
+        wait_until_positive(leader, name).await;
+    }
+}
+
+#[tokio::test]
+async fn failures_of_members_are_counted() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let at = cluster.leader().await;
+    cluster.members.swap(0, at);
+    let [leader, second, third] = &mut cluster.members[..] else { unreachable!() };
+    let mut clients = Clients::to(&second.endpoint()).await;
+    leader.pause();
+    // The read waits for the leader until there is a new one.
+    clients.kv.range(RangeRequest { key: "a".into(), ..Default::default() }).await.unwrap_err();
+    leader.kill();
+    for name in ["etcd_server_read_indexes_failed_total", "etcd_network_disconnected_peers_total"] {
+        wait_until_positive(second, name).await;
+    }
+    wait_until(WITHIN, "the new leader cannot reach the old one", async || {
+        total(&(scrape(second).await + &scrape(third).await), "etcd_network_peer_sent_failures_total") > 0.0
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn number_of_keys_follows_writes_and_survives_a_restart() {
+    let mut cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let member = &mut cluster.members[0];
+    let has_keys = async |member: &Member, keys: u32| {
+        let line = format!("\netcd_debugging_mvcc_keys_total {keys}\n");
+        wait_until(WITHIN, &line, async || scrape(member).await.contains(&line)).await;
+    };
+    for key in ["a1", "a2", "a1", "b"] {
+        put(&mut clients, key, "v").await;
+    }
+    has_keys(member, 3).await;
+    ["del --prefix a", "put a1 again", "put b again"].iter().for_each(|line| run(member, line));
+    has_keys(member, 2).await;
+    member.kill();
+    member.restart().await;
+    has_keys(member, 2).await;
+}
