@@ -20,7 +20,7 @@ pub mod mvccpb {
 pub mod authpb {
     tonic::include_proto!("authpb");
 }
-/// Members as they travel in the replicated log.
+/// Members as encoded in the replicated log.
 pub mod membershippb {
     tonic::include_proto!("membershippb");
 }
@@ -46,10 +46,10 @@ pub mod migration {
     tonic::include_proto!("quorate.migration");
 }
 
-/// Metadata of our own, beside etcd's.
+/// gRPC metadata that etcd does not have.
 pub mod metadata {
-    /// On a member list's request: the id, in hexadecimal, or the name of a member. On the response: `true` if it was taken out of the
-    /// cluster, else `false`. Both are bytes of UTF-8. Servers of etcd's ignore it.
+    /// On a member list's request: the id, in hexadecimal, or the name of a member. On the response: `true` if it was removed from the
+    /// cluster, else `false`. Both are bytes of UTF-8. etcd ignores it.
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
 }
 

@@ -1,4 +1,4 @@
-//! Flags that etcdctl does not have. They have a heading of their own, by which they are hidden
+//! Flags that etcdctl does not have. They have a separate heading, by which they are hidden
 //! when the binary follows etcdctl's conventions.
 
 use clap::{Arg, Command};

@@ -7,7 +7,7 @@
 //!   │  command_line::read     the flag conventions of etcd's programs → one canonical form
 //!   │  clap            canonical form → the structure of the command
 //!   │
-//!   ├─ serve, bench, sim, recover, cert, generate    have flags of their own
+//!   ├─ serve, bench, sim, recover, cert, generate    have separate flags
 //!   └─ client commands, with the global flags
 //!        run_verb      builds a request, sends it with client, prints the reply with output
 //! ```
@@ -17,7 +17,7 @@
 //! - Shared by the client commands: [`global`] (flags of every command), [`context`], [`client`],
 //!   [`output`], [`key`] and [`gotext`] (the text forms of Go).
 //! - A failure is an [`error::CliError`]. Its kind is the exit code.
-//! - Commands of etcdctl whose server side is not built yet are known by name and say so.
+//! - Commands of etcdctl that are not built yet are recognised, and fail with an explanation.
 
 #![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
 
@@ -149,7 +149,7 @@ enum Verb {
     Completion(completion::Args),
 }
 
-/// Commands with flags of their own instead of the global ones.
+/// Commands with separate flags instead of the global ones.
 const TOOLS: [&str; 6] = ["serve", "bench", "sim", "recover", "cert", "generate"];
 /// Commands of etcdctl that are not built yet.
 const NOT_BUILT: [&str; 3] = ["check", "downgrade", "make-mirror"];

@@ -434,7 +434,7 @@ pub fn require_leader<T>(request: &mut Request<T>) {
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
 }
 
-/// The text of a failed call. tonic's own text says little, so the root cause is added.
+/// The text of a failed call. tonic's own text is vague, so the root cause is added.
 fn failure_text(status: &Status) -> String {
     let (text, cause) = (rpc_error::text(status), root_cause(status));
     if rpc_error::is_transport(status) && !text.contains(&cause) { format!("{text}: {cause}") } else { text }
@@ -444,7 +444,7 @@ fn is_timeout(status: &Status) -> bool {
     matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
 }
 
-/// The root cause of a failed connection. The outer errors only say "transport error".
+/// The root cause of a failed connection. The outer errors only report "transport error".
 fn root_cause(error: &dyn Error) -> String {
     let mut error = error;
     while let Some(source) = error.source() {

@@ -29,7 +29,7 @@ fn client(endpoints: &[&Fake], flags: &[&str]) -> Client {
     Client::new(&Flags::try_parse_from(words).unwrap().global).unwrap()
 }
 
-/// A server that counts requests, fails as many as it was told to, and sends empty responses to the
+/// A server that counts requests, fails a configured number, and sends empty responses to the
 /// others.
 struct Fake {
     endpoint: String,

@@ -21,7 +21,7 @@ use tonic::{Code, Request, Status, Streaming};
 
 /// Pause before a broken stream is replaced.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
-/// Time without a connection after which the user is told.
+/// Time without a connection after which the user is notified.
 const WARN_AFTER: Duration = Duration::from_secs(1);
 /// Capacity of the stream's channel, in addition to one creation for each watch. Further requests
 /// wait in [`Watcher::unsent`].

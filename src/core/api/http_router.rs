@@ -36,7 +36,7 @@ where
     async fn handle(self, request: Request<B>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let mut response = if request.method() == Method::OPTIONS {
-            // A browser asks which requests are allowed. The headers say so.
+            // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
         } else if (request.headers().contains_key(UPGRADE) || Gateway::serves(request.uri().path()))
             && !self.origins.allow(request.headers())

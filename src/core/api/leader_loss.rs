@@ -68,7 +68,7 @@ impl LeaderLoss {
         let mut losses = self.0.clone();
         losses.mark_unchanged();
         let lost = Box::pin(async move {
-            // The sender is dropped when the server stops. That ends the stream by itself.
+            // The sender is dropped when the server stops. That ends the stream automatically.
             if losses.changed().await.is_err() {
                 std::future::pending::<()>().await;
             }
@@ -130,7 +130,7 @@ mod tests {
     }
 
     /// Regression: clients lost their leases because their member had no leader and they were not
-    /// told.
+    /// notified.
     #[tokio::test]
     async fn a_stream_ends_when_there_is_no_leader_for_three_election_timeouts() {
         let member = Arc::new(Member(AtomicBool::new(true)));

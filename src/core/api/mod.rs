@@ -13,7 +13,7 @@
 //! - Services: [`kv`] with [`range_stream`], [`watch`], [`lease`], [`cluster`], [`auth`],
 //!   [`maintenance`] with [`snapshot`], [`coordination`] (Lock and Election), [`health_check`],
 //!   [`reflection`], [`migration`].
-//! - Responses: [`header`] fills in response headers, [`status`] maps errors to etcd's codes and
+//! - Responses: [`header`] fills in response headers, [`error`] maps errors to etcd's codes and
 //!   texts, and [`leader_loss`] ends streams when there is no leader.
 //! - Encoding: [`unary`], [`encoding`], [`raw_codec`] and [`watch_message`] send stored records
 //!   without decoding them.
@@ -21,7 +21,7 @@
 //! [`http_router`] passes HTTP requests that are not gRPC to their service. [`gateway`] serves the same
 //! API as JSON.
 //!
-//! [`health`] provides the data for the HTTP health checks and metrics in
+//! [`health_facts`] provides the data for the HTTP health checks and metrics in
 //! [`transport::http`](super::transport::http).
 
 pub mod audited;

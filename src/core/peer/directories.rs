@@ -2,7 +2,7 @@
 //!
 //! The ids of members and clusters are derived from URLs and a token. So they repeat when a cluster
 //! is created again with the same flags, or when a member restarts without its data. Raft cannot
-//! tell such a member from the old one: it treats entries with equal index and term as equal, and
+//! distinguish such a member from the old one: it treats entries with equal index and term as equal, and
 //! the votes that the old member gave are forgotten.
 //!
 //! Therefore each data directory has a random id. Whenever two members connect, each sends the ids

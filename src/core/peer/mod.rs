@@ -72,7 +72,7 @@ use quorate_proto::peer as wire;
 
 /// Receives messages from other members and events of the links. Implemented by `server`.
 ///
-/// Only the methods that say so may block.
+/// A method may block only if its documentation allows it.
 pub trait Inbound: Send + Sync + 'static {
     /// Delivers Raft messages. They are dropped when the mailbox is full, because Raft sends them
     /// again. Messages from removed members are dropped too.

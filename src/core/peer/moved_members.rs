@@ -1,7 +1,7 @@
 //! The URLs of members that have moved, as third members report them.
 //!
 //! Two members that both moved know only each other's old URLs. A member that both have called
-//! tells each of them where the other one is. These URLs are tried after all others, and the
+//! sends each of them the URLs of its peer. These URLs are tried after all others, and the
 //! answering server must still prove to be the expected member.
 
 use std::collections::BTreeMap;

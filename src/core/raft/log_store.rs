@@ -5,7 +5,7 @@
 //!
 //! Every write is synced. Consensus asks for one only when something must be durable; a new commit
 //! index alone is written with the next record. So a record that is followed by another one was
-//! synced. This tells a damaged record from a torn tail.
+//! synced. This distinguishes a damaged record from a torn tail.
 
 use bytes::Bytes;
 

@@ -16,7 +16,7 @@ const TERMS_AHEAD_MAX: u64 = 100_000_000;
 /// left above it.
 pub const NUMBER_MAX: u64 = 1 << 62;
 
-/// How far an index may be ahead of this member's log. Leaders do not write so many entries in years.
+/// How far an index may be ahead of this member's log. A leader needs years to write this many entries.
 const INDEXES_AHEAD_MAX: u64 = 1 << 40;
 
 /// Checks the terms and indexes of a message, with the term and the last index of the member that

@@ -7,7 +7,7 @@
 //! - A follower's votes and append acknowledgements wait until the write they rest on is durable.
 //! - Heartbeat responses and forwarded requests never wait. They promise nothing about the log.
 //!
-//! A heartbeat response also confirms a read-index round. That is safe: it says that this member
+//! A heartbeat response also confirms a read-index round. That is safe: it reports that this member
 //! had not voted in a higher term *when it responded*, and such a vote is sent only once it is
 //! durable.
 

@@ -5,7 +5,7 @@
 //! - renew the auth tokens that are in use.
 //!
 //! On every member, four times per lifetime of a token:
-//! - note which log index is applied, which tells the age of tokens.
+//! - note which log index is applied, to measure the age of tokens.
 //!
 //! On the leader:
 //! - expire leases ([`leases::expiry`](super::leases::expiry)), every 250 ms;

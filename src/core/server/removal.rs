@@ -34,7 +34,7 @@ pub struct RemovalConfirmations {
 #[derive(Default)]
 struct Confirmations {
     by: BTreeSet<u64>,
-    /// Those that say they are voters.
+    /// The members that report being voters.
     voting: BTreeSet<u64>,
     /// When the first voter refused.
     since: Option<Instant>,

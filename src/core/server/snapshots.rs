@@ -1,4 +1,4 @@
-//! Snapshots between members: reading the own state to send it, and installing a received one.
+//! Snapshots between members: reading the local state to send it, and installing a received one.
 //!
 //! Sending ([`BackendSnapshotSource`]): a read transaction on the disk stays open until the transfer ends.
 //! Meanwhile the file grows with each write, so a slow transfer is stopped at the quota.

@@ -1,4 +1,4 @@
-//! A signal that tells all parts of a server to stop.
+//! A signal that stops all parts of a server.
 
 use std::sync::Arc;
 

@@ -142,7 +142,7 @@ impl WatchHandle {
         });
     }
 
-    /// Tells the hub that the store was replaced by a newer one. All watchers continue from its
+    /// Notifies the hub that the store was replaced by a newer one. All watchers continue from its
     /// history.
     pub fn reset(&self) {
         self.shared.update_mailbox(|mailbox| mailbox.overflowed = true);

@@ -7,7 +7,7 @@ use std::{
 
 use super::{faults::Kind, verify::history::Outcome, *};
 
-/// Returns `count` seeds from `first` on, or more: `QUORATE_SIM_FACTOR` says how many times as many.
+/// Returns `count` seeds from `first` on, or more: `QUORATE_SIM_FACTOR` multiplies the count.
 fn seeds(first: u64, count: u64) -> Range<u64> {
     let factor: u64 = std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap());
     first..first + factor * count

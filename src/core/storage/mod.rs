@@ -4,7 +4,7 @@
 //! - [`wal`]: the Raft log.
 //! - [`bbolt`]: etcd's file format, for snapshots and migration.
 //! - [`etcd_log`]: etcd's write-ahead log, for migration.
-//! - [`data_dir`]: the directory that holds both, its lock and the identity of the member.
+//! - [`data_dir`]: the directory that holds the state, the Raft log and the member's identity.
 
 pub mod backend;
 pub mod bbolt;

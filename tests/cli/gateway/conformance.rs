@@ -111,7 +111,7 @@ fn normalize(text: &str, path: &str) -> String {
         return lines.join("\n");
     };
     for message in &mut messages {
-        // What is wrong with malformed JSON may be said in other words.
+        // The error text for malformed JSON may differ.
         let is_ours = message["message"]
             .as_str()
             .is_some_and(|text| !["etcdserver", "auth", "mvcc"].iter().any(|start| text.starts_with(start)));

@@ -44,7 +44,7 @@ pub struct Copy {
     pub sent: Option<VecDeque<(Position, u32)>>,
     /// A snapshot was copied. Another one would be late as well if writes are faster than snapshots.
     has_snapshot: bool,
-    /// Users and roles were copied. Only used with etcd 3.4, which does not tell whether they have changed.
+    /// Users and roles were copied. Only used with etcd 3.4, which does not report whether they have changed.
     has_users: bool,
 }
 

@@ -3,7 +3,7 @@
 //! A lock or election `NAME` is a queue of keys `NAME/LEASE`, each attached to its lease. The key
 //! that was created first is the holder of the lock, or the leader.
 //!
-//! 1. A call creates its key ([`place`]).
+//! 1. A call creates its key ([`queue_entry`]).
 //! 2. It waits until the newest key created before its own is deleted, then checks again
 //!    ([`queue`]). So a release wakes only one waiting call.
 //! 3. It responds. If the client disconnects first, the key is deleted ([`waiting_call`]).

@@ -16,7 +16,7 @@ pub enum Refusal {
     MissingLeader,
     /// The watcher for the deletion of an earlier key was refused.
     LostWatcher,
-    /// The keys can no longer be read or watched. As in etcd, the client is not told why.
+    /// The keys can no longer be read or watched. As in etcd, the client gets no reason.
     ObserveClosed,
 }
 

@@ -70,7 +70,7 @@ impl Gateway {
 
 /// Why the requests of a stream ended.
 enum RequestError {
-    /// The client must be told at once.
+    /// The client must be notified at once.
     Malformed(Status),
     /// The body ended within a JSON object. As in etcd, responses to earlier requests continue.
     Incomplete(Status),

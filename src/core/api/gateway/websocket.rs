@@ -185,7 +185,7 @@ impl Messages {
 /// last line may have no line break.
 async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage: &Arc<Usage>) -> Result<(), BoxError> {
     let mut kind = Data::Text;
-    // The newest piece, if its line may go on.
+    // The newest piece, if its line may continue.
     let mut held: Option<Bytes> = None;
     while let Some(frame) = body.frame().await {
         let Ok(mut data) = frame?.into_data() else { continue };

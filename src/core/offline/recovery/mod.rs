@@ -6,7 +6,7 @@
 //! Neither changes the old directories; see `survivor`.
 //!
 //! **All log entries are kept.** A survivor cannot know which entries were committed: the lost
-//! leader may have had a quorum for an entry without having told the survivor. So its whole log
+//! leader may have had a quorum for an entry without notifying the survivor. So its whole log
 //! counts, also the entries after the commit index. Some of them may never have been acknowledged;
 //! their clients got no response. For the same reason the best survivor is the one that the others
 //! would elect: the highest term of the last entry, then the highest index.

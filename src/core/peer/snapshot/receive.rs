@@ -244,7 +244,7 @@ enum StoreResult {
 
 /// Checks and stores each part, and reports the progress to the sender.
 ///
-/// A partial snapshot is returned if `is_kept` says so. Otherwise it is dropped on this thread,
+/// A partial snapshot is returned if `is_kept` allows it. Otherwise it is dropped on this thread,
 /// because removing its file may take long.
 fn store(
     mut receiving: SnapshotReceiver,

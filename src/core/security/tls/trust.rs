@@ -204,7 +204,7 @@ pub fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
 ///
 /// It must be a CA, or of version 1, which cannot say so. Its key usage, if present, must include
 /// `keyCertSign`. Many self-signed certificates, such as those of `--auto-tls`, are marked as a CA
-/// without this key usage. Whoever has their key must not be able to issue certificates for other
+/// without this key usage. Their owners must not be able to issue certificates for other
 /// names.
 pub fn may_sign(certificate: &X509Certificate<'_>) -> bool {
     let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;

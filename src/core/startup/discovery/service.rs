@@ -342,7 +342,7 @@ impl Failure {
     }
 }
 
-/// Returns the innermost cause; the outer errors only say that the transport failed.
+/// Returns the innermost cause; the outer errors only report that the transport failed.
 fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let mut error = error;
     while let Some(source) = error.source() {

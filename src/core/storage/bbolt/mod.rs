@@ -1,7 +1,7 @@
 //! Reads and writes bbolt files, the format of etcd's database and snapshots.
 //!
 //! A file is an array of pages. Pages 0 and 1 name the root page. From there, branch pages lead to
-//! leaf pages with keys and values in order. The root's values are buckets: trees of their own.
+//! leaf pages with keys and values in order. The root's values are buckets: separate trees.
 //!
 //! ```text
 //!  meta 0 ─┐

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! A crash may leave an incomplete last record, which is dropped. Damage anywhere else is an error.
-//! `tail` and `durable` tell the two apart, which the engine does not do.
+//! `tail` and `durable` distinguish the two, which the engine does not do.
 
 mod durable;
 mod engine;

@@ -1,4 +1,4 @@
-//! Checks the end of the log: tells an incomplete last record from damaged durable data.
+//! Checks the end of the log: distinguishes an incomplete last record from damaged durable data.
 //!
 //! A crash can leave the last record incomplete. It was never acknowledged, so the engine may drop
 //! it. But the engine also drops everything behind a damaged record in the middle of the last file,
