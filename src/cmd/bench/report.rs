@@ -54,8 +54,8 @@ impl Tally {
         if self.lost.is_none() && matches!(failure, Failure::Lost { .. }) {
             self.lost = Some(failure);
         }
-        let has_room = self.errors.len() < ERROR_TEXTS_MAX || self.errors.contains_key(&text);
-        *self.errors.entry(if has_room { text } else { "other errors".to_owned() }).or_default() += count;
+        let has_capacity = self.errors.len() < ERROR_TEXTS_MAX || self.errors.contains_key(&text);
+        *self.errors.entry(if has_capacity { text } else { "other errors".to_owned() }).or_default() += count;
     }
 
     /// Number of successful requests.

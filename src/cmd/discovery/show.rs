@@ -41,8 +41,8 @@ impl Args {
         let registered = registry::in_order(registered.collect());
         let mut lines = vec![format!("{} of {size} members have registered", registered.len().min(size))];
         lines.extend(registered.iter().enumerate().map(|(at, registration)| {
-            let has_room = if at < size { "member" } else { "too late" };
-            format!("{}, {}, {}, {has_room}", registration.id, registration.member.name, registration.member.peer_urls.join(","))
+            let status = if at < size { "member" } else { "too late" };
+            format!("{}, {}, {}, {status}", registration.id, registration.member.name, registration.member.peer_urls.join(","))
         }));
         output::line(&lines.join("\n"))
     }

@@ -347,8 +347,8 @@ impl GuidedChange {
     }
 
     fn report_once(&mut self, step: Step, text: String) {
-        let is_repeated = self.last_report.as_ref().is_some_and(|(last, said, at)| {
-            discriminant(last) == discriminant(&step) && (*said == text || at.elapsed() < REPORT_INTERVAL)
+        let is_repeated = self.last_report.as_ref().is_some_and(|(last, last_text, at)| {
+            discriminant(last) == discriminant(&step) && (*last_text == text || at.elapsed() < REPORT_INTERVAL)
         });
         if !is_repeated {
             note(&text);

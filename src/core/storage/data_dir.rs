@@ -215,7 +215,7 @@ impl DataDir {
         // The log may be in any directory. Its files are removed only if the earlier attempt has
         // recorded the same log directory.
         let place = self.log.as_os_str().as_bytes();
-        let ours = fs::read(self.root.join(UNFINISHED)).is_ok_and(|said| said == place);
+        let ours = fs::read(self.root.join(UNFINISHED)).is_ok_and(|recorded| recorded == place);
         if !ours && !files_in(&self.log)?.is_empty() {
             return Err(not_empty(&self.log));
         }

@@ -166,8 +166,8 @@ impl WatchHub {
         for (from, index) in lost {
             self.behind.remove(&(from, index));
             let watcher = &mut self.watchers[index];
-            let told = watcher.outlet.try_send(watcher.delivery(0, Notice::Canceled { compact_revision: compacted }));
-            if told.is_ok() {
+            let notified = watcher.outlet.try_send(watcher.delivery(0, Notice::Canceled { compact_revision: compacted }));
+            if notified.is_ok() {
                 watcher.state = State::Compacted;
             } else {
                 self.block(index, from);

@@ -63,16 +63,16 @@ fn progress_reaches_all_watchers_in_turn_when_the_outlet_is_small() {
         rig.hub.create(stream, WatchSpec { progress_notify: true, ..on("a") });
     }
     rig.sent(stream);
-    let mut told: Vec<_> = (0..5)
+    let mut notified: Vec<_> = (0..5)
         .flat_map(|_| {
             rig.hub.progress_tick(stream);
             rig.sent(stream)
         })
         .collect();
-    assert_eq!(told.len(), 20);
-    told.sort();
-    told.dedup();
-    assert_eq!(told.len(), 10, "each was told: {told:?}");
+    assert_eq!(notified.len(), 20);
+    notified.sort();
+    notified.dedup();
+    assert_eq!(notified.len(), 10, "each was notified: {notified:?}");
 }
 
 /// The watcher that was furthest behind was always served first. The others waited until it had

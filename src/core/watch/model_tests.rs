@@ -274,7 +274,7 @@ fn watchers_get_every_revision_once_whole_and_in_order() {
     let mut events = 0;
     let mut ended = 0;
     for seed in 1..=SEEDS {
-        let told = std::panic::catch_unwind(|| {
+        let outcome = std::panic::catch_unwind(|| {
             let mut world = World::new(seed);
             for _ in 0..STEPS {
                 world.step();
@@ -283,8 +283,8 @@ fn watchers_get_every_revision_once_whole_and_in_order() {
             let seen = || world.streams.iter().flat_map(|(_, seen)| seen);
             (seen().map(|seen| seen.confirmed).sum::<usize>(), seen().filter(|seen| seen.ended).count())
         });
-        let (some, ended_count) = told.unwrap_or_else(|_| panic!("seed {seed}"));
-        events += some;
+        let (event_count, ended_count) = outcome.unwrap_or_else(|_| panic!("seed {seed}"));
+        events += event_count;
         ended += ended_count;
     }
     assert!(events > 100_000 && ended > 500, "the runs are not trivial: {events} events, {ended} ended");

@@ -287,17 +287,17 @@ mod tests {
         let until = |kind, until| Expiry::of(kind, &path, 0, until);
         state.expiries = vec![until(ExpiryKind::Certificate, DAY), until(ExpiryKind::Authority, DAY + 3600)];
         let began = state.checked_at;
-        let mut said = |secs: i64| {
+        let mut warnings_at = |secs: i64| {
             let due = state.due_warnings(began + Duration::from_secs(secs.cast_unsigned()), secs);
             due.into_iter().map(|(expiry, warning)| (expiry.kind.name(), warning)).collect::<Vec<_>>()
         };
-        assert_eq!(said(DAY / 2), []);
-        assert_eq!(said(DAY * 3 / 4 + 1), [("certificate", "expires soon")]);
-        assert_eq!(said(DAY * 3 / 4 + 2), []);
-        assert_eq!(said(DAY * 3 / 4 + 3600), [("authority", "expires soon")]);
-        assert_eq!(said(DAY + 1), [("certificate", "has expired")]);
-        assert_eq!(said(DAY + 3601), [("authority", "has expired")]);
-        assert_eq!(said(DAY + 3602), []);
-        assert_eq!(said(2 * DAY + 1), [("certificate", "has expired")], "once a day");
+        assert_eq!(warnings_at(DAY / 2), []);
+        assert_eq!(warnings_at(DAY * 3 / 4 + 1), [("certificate", "expires soon")]);
+        assert_eq!(warnings_at(DAY * 3 / 4 + 2), []);
+        assert_eq!(warnings_at(DAY * 3 / 4 + 3600), [("authority", "expires soon")]);
+        assert_eq!(warnings_at(DAY + 1), [("certificate", "has expired")]);
+        assert_eq!(warnings_at(DAY + 3601), [("authority", "has expired")]);
+        assert_eq!(warnings_at(DAY + 3602), []);
+        assert_eq!(warnings_at(2 * DAY + 1), [("certificate", "has expired")], "once a day");
     }
 }

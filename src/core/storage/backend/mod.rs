@@ -197,11 +197,11 @@ impl Backend {
         self.flushed.notify_all();
     }
 
-    /// Waits until no closed generation is left, or `give_up` returns true. It is called every 200
+    /// Waits until no closed generation is left, or `should_stop` returns true. It is called every 200
     /// ms.
-    pub fn wait_flushed(&self, give_up: impl Fn() -> bool) {
+    pub fn wait_flushed(&self, should_stop: impl Fn() -> bool) {
         let mut change = self.change.lock();
-        while self.state.load().closed.is_some() && !give_up() {
+        while self.state.load().closed.is_some() && !should_stop() {
             self.flushed.wait_for(&mut change, std::time::Duration::from_millis(200));
         }
     }

@@ -338,10 +338,10 @@ impl Walk<'_> {
             level.visits.iter().try_for_each(|visit| self.take(visit.page))?;
             count = Count { overflow: tree.overflow, rows: tree.rows };
         }
-        let (found, said) =
+        let (found, recorded) =
             ([branches, leaves, count.overflow, count.rows], [tree.branches, tree.leaves, tree.overflow, tree.rows]);
-        if found != said {
-            return damage(format!("it has {found:?} branches, leaves, pages of large values and rows, and counts {said:?}"));
+        if found != recorded {
+            return damage(format!("it has {found:?} branches, leaves, pages of large values and rows, and counts {recorded:?}"));
         }
         Ok(())
     }
