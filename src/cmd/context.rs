@@ -1,6 +1,12 @@
 //! What a client command gets besides its own arguments, and the client and output made from it.
 
-use super::{Personality, client::Client, command_line::Line, error::CliError, global::Global, output::Output};
+use super::{
+    Personality,
+    args::{command_line::Line, global::Global},
+    client::Client,
+    error::CliError,
+    output::Output,
+};
 
 /// The command line of a client command.
 #[derive(Clone, Debug)]

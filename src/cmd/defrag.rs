@@ -1,13 +1,13 @@
 //! `defrag`: returns unused space of the database file to the file system, member by member.
 
 use super::{
+    args::unused_args::UnusedArgs,
     client::{Client, Retry},
     context::Context,
     endpoint::endpoints,
     error::{CliError, Kind, note},
     gotext::format_duration,
     output,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::DefragmentRequest;
 use std::time::Instant;

@@ -1,11 +1,11 @@
 //! `lock`: holds a lock while a command runs, or until a signal.
 
 use super::{
+    args::extensions,
     client::{Client, Connection},
     context::{Context, Session},
     coordination::{self, Lease, Signals},
     error::{CliError, Kind},
-    extensions,
     gotext::{NumberError, parse_int, quote},
     key,
     output::{self, Format, Reply},

@@ -22,11 +22,11 @@
 #![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
 
 mod alarm;
+mod args;
 mod auth;
 pub mod bench;
 mod cert;
 mod client;
-mod command_line;
 mod compaction;
 mod completion;
 mod context;
@@ -38,10 +38,8 @@ mod elect;
 mod endpoint;
 mod error;
 mod etcdutl;
-mod extensions;
 mod generate;
 mod get;
-mod global;
 mod gotext;
 mod key;
 mod lease;
@@ -62,16 +60,18 @@ mod sim;
 mod snapshot;
 mod terminal;
 mod txn;
-mod unused_args;
 mod user;
 mod version;
 mod watch;
 
+use args::{
+    command_line::{self, Line},
+    extensions,
+    global::{self, Global},
+};
 use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
-use command_line::Line;
 use context::Context;
 use error::{CliError, Kind, note};
-use global::Global;
 use std::{
     env,
     ffi::{OsStr, OsString},

@@ -1,10 +1,10 @@
 //! `move-leader`: transfers leadership to another member.
 
 use super::{
+    args::extensions,
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},
-    extensions,
     gotext::parse_uint,
     key, member,
     output::Reply,

@@ -1,6 +1,10 @@
 //! `options`: the flags that every client command takes.
 
-use super::{error::CliError, global::Global, output, unused_args::UnusedArgs};
+use super::{
+    args::{global::Global, unused_args::UnusedArgs},
+    error::CliError,
+    output,
+};
 use clap::{Args as _, Command};
 
 /// List the global options

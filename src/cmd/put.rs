@@ -1,10 +1,10 @@
 //! `put`: writes one key.
 
 use super::{
+    args::extensions,
     client::{Client, Retry},
     context::Context,
     error::CliError,
-    extensions,
     gotext::{NumberError, parse_int},
     key::bytes,
     output::Reply,

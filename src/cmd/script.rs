@@ -2,7 +2,9 @@
 //! value"`.
 
 use super::{
-    Personality, command_line, del,
+    Personality,
+    args::command_line,
+    del,
     error::{CliError, Kind},
     get,
     gotext::{parse_int, unquote},

@@ -2,13 +2,13 @@
 
 use super::{
     Personality,
+    args::unused_args::UnusedArgs,
     client::Retry,
     context::Context,
     error::{CliError, Kind},
     output,
     output::Reply,
     script,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::TxnRequest;
 use std::io::{self, BufRead};

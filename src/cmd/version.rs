@@ -1,6 +1,6 @@
 //! `version`: prints the version of the program and of the API.
 
-use super::{Personality, error::CliError, output, unused_args::UnusedArgs};
+use super::{Personality, args::unused_args::UnusedArgs, error::CliError, output};
 
 /// The version of etcd with the same API.
 const ETCD_VERSION: &str = "3.7.1";

@@ -1,11 +1,11 @@
 //! `alarm list`.
 
 use crate::cmd::{
+    args::unused_args::UnusedArgs,
     client::{Client, Retry, RpcError},
     context::Context,
     error::CliError,
     output::Reply,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction};
 use tokio::time::Instant;

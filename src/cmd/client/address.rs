@@ -1,8 +1,8 @@
 //! The endpoints found by DNS discovery, and the URL for an endpoint as users write it.
 
 use super::super::{
+    args::global::Global,
     error::{CliError, Kind, note},
-    global::Global,
     name_server::name_server,
 };
 use crate::core::{config::SrvDiscovery, startup::discovery};

@@ -17,8 +17,8 @@ use tonic::{
 };
 
 use crate::cmd::{
+    args::global::Global,
     error::{CliError, Kind},
-    global::Global,
     terminal,
 };
 

@@ -16,8 +16,8 @@ mod address;
 mod login;
 
 use super::{
+    args::global::Global,
     error::{CliError, Kind, note},
-    global::Global,
     rpc_error,
 };
 use crate::core::security::tls::{ClientTls, connect::Connector};

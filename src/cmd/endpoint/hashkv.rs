@@ -2,12 +2,12 @@
 
 use super::endpoints;
 use crate::cmd::{
+    args::unused_args::UnusedArgs,
     client::{Client, Retry},
     context::Context,
     error::{CliError, note},
     gotext::{NumberError, parse_int},
     output::Reply,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::HashKvRequest;
 

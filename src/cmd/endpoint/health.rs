@@ -4,12 +4,12 @@
 use super::endpoints;
 use crate::cmd::{
     alarm::alarms,
+    args::unused_args::UnusedArgs,
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},
     gotext::format_duration,
     output::{Health, Reply},
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
 use tokio::{task::JoinSet, time::Instant};

@@ -2,11 +2,11 @@
 
 use super::endpoints;
 use crate::cmd::{
+    args::unused_args::UnusedArgs,
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind, note},
     output::Reply,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::StatusRequest;
 

@@ -1,11 +1,11 @@
 //! `lease list`.
 
 use crate::cmd::{
+    args::unused_args::UnusedArgs,
     client::Retry,
     context::Context,
     error::{CliError, Kind},
     output::Reply,
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::LeaseLeasesRequest;
 

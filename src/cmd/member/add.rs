@@ -7,10 +7,10 @@ use super::{
     plan::{Goal, NewMember},
 };
 use crate::cmd::{
+    args::extensions,
     client::Retry,
     context::Context,
     error::CliError,
-    extensions,
     gotext::parse_duration,
     key,
     output::{PlanStep, Reply},

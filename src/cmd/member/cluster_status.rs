@@ -2,10 +2,10 @@
 
 use super::view::{Answer, MemberStatus, MemberView, View};
 use crate::cmd::{
+    args::global::Global,
     client::{Client, Retry, RpcError},
     context::Context,
     error::CliError,
-    global::Global,
 };
 use quorate_proto::{
     etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},

@@ -2,13 +2,12 @@
 
 use super::cluster_status::{ClusterStatus, StatusCollector};
 use crate::cmd::{
+    args::{extensions, unused_args::UnusedArgs},
     client::Retry,
     context::Context,
     error::{CliError, note},
-    extensions,
     get::serializable,
     output::{Format, MemberDetail, Reply, unsupported},
-    unused_args::UnusedArgs,
 };
 use quorate_proto::etcdserverpb::MemberListRequest;
 

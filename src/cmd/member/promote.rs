@@ -2,10 +2,10 @@
 
 use super::{cluster_status::StatusCollector, describe, guided, member_id};
 use crate::cmd::{
+    args::extensions,
     client::Retry,
     context::Context,
     error::{CliError, Kind},
-    extensions,
     output::{PlanStep, Reply},
 };
 use quorate_proto::etcdserverpb::MemberPromoteRequest;

@@ -12,10 +12,10 @@ use super::{
 };
 use crate::cmd::{
     Personality,
+    args::extensions,
     client::Retry,
     context::Context,
     error::{CliError, Kind, note},
-    extensions,
     gotext::parse_duration,
     key,
     output::Reply,

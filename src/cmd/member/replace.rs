@@ -8,9 +8,9 @@ use super::{
     view::{Found, View},
 };
 use crate::cmd::{
+    args::extensions,
     context::Context,
     error::{CliError, Kind, note},
-    extensions,
     gotext::parse_duration,
     key,
 };

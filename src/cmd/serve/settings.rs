@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, ffi::OsString};
 
 use super::{
     super::{
-        Personality, command_line,
+        Personality,
+        args::command_line,
         error::{CliError, Kind},
     },
     flag::{Flag, Value},

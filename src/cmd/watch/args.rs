@@ -3,7 +3,7 @@
 
 use super::Options;
 use crate::cmd::{
-    command_line,
+    args::command_line,
     error::CliError,
     gotext::quote,
     key::{bytes, open_range},

@@ -24,10 +24,10 @@ use tokio::time::Instant;
 
 use self::{copy::Copy, source::Source, target::Target};
 use crate::cmd::{
+    args::global::Global,
     context::Context,
     coordination::Signals,
     error::{CliError, Kind, note},
-    global::Global,
     gotext::parse_duration,
     output, terminal,
 };

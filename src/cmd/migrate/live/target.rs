@@ -9,9 +9,9 @@ use tokio::time::Instant;
 use super::follower::parts;
 use crate::{
     cmd::{
+        args::global::Global,
         client::{Client, Retry, RpcError},
         error::{CliError, Kind},
-        global::Global,
     },
     core::offline::snapshot::position,
 };

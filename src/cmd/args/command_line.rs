@@ -14,7 +14,7 @@
 //! The result is passed to clap in one canonical form: command names, `--name=value`, `--`,
 //! positional arguments. clap would read none of these differently.
 
-use super::{
+use crate::cmd::{
     Personality,
     error::{CliError, Kind},
     gotext::parse_bool,

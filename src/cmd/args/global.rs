@@ -1,7 +1,7 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
-use super::{
-    command_line::Line,
+use super::command_line::Line;
+use crate::cmd::{
     error::{CliError, Kind},
     gotext::{parse_bool, parse_duration, parse_int},
     output::Format,
@@ -188,7 +188,7 @@ pub fn definitions() -> Vec<Arg> {
     Global::augment_args(Command::new("")).get_arguments().map(|arg| arg.clone().hide_short_help(true)).collect()
 }
 
-fn flag_int(text: &str) -> Result<i64, super::gotext::NumberError> {
+fn flag_int(text: &str) -> Result<i64, crate::cmd::gotext::NumberError> {
     parse_int(text, 0)
 }
 
