@@ -21,7 +21,7 @@ async fn no_metric_stays_at_zero() {
     let cluster = Cluster::start(3, &["--metrics=extensive", "--election-timeout=3000"]).await;
     let leader = &cluster.members[cluster.leader().await];
     let mut clients = Clients::to(&leader.endpoint()).await;
-    let _watch = StoreWatch::open(&mut clients, 1).await;
+    let _watch = StoreWatch::from(&clients, 1).await.unwrap();
     let save = format!("snapshot save {}", cluster.dir().join("snapshot.db").display());
     let lines = [
         "lease grant 1",
