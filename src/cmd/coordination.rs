@@ -90,7 +90,8 @@ impl<'c> Lease<'c> {
     /// # Errors
     /// Refusals by the server, except that the lease no longer exists.
     pub async fn revoke(self) -> Result<(), CliError> {
-        self.try_revoke().await
+        // Another client may hold the lock by now, so the loss must be reported without a wait.
+        if self.is_lost { Ok(()) } else { self.try_revoke().await }
     }
 
     /// Revokes the lease, with retries for as long as it may live. Otherwise the old place would

@@ -236,7 +236,7 @@ mod tests {
     fn guard_is_a_valid_compare_for_any_key() {
         for key in ["jobs/694d", "a\"b/1", "a\nb/1", "\\/1"] {
             let guard = Guard { key: key.into(), revision: 42 };
-            let compare = script::compare(&guard.compare(), Personality::Quorate).unwrap();
+            let compare = script::compare(guard.compare(), Personality::Quorate).unwrap();
             assert_eq!((&compare.key[..], compare.target()), (key.as_bytes(), CompareTarget::Create));
             assert_eq!(compare.target_union, Some(TargetUnion::CreateRevision(42)));
         }

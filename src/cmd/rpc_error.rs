@@ -113,11 +113,15 @@ pub fn is_transport(status: &Status) -> bool {
 
 /// Whether the server has certainly not processed the request.
 ///
-/// That is so if it closed the connection with a GOAWAY without an error. Such a frame names the
-/// last request that was processed, and this one came later. Source: RFC 9113, section 6.8.
+/// - The request was never sent: the connection was closed before, or no new one could be made.
+/// - The server closed the connection with a GOAWAY without an error. Such a frame names the last
+///   request that was processed, and this one came later. Source: RFC 9113, section 6.8.
 pub fn was_not_processed(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
+        if error.is::<tonic::ConnectError>() || error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_canceled) {
+            return true;
+        }
         if let Some(error) = error.downcast_ref::<h2::Error>() {
             return error.is_go_away() && error.is_remote() && error.reason() == Some(h2::Reason::NO_ERROR);
         }

@@ -37,13 +37,15 @@ enum Verb {
 /// # Errors
 /// A malformed line: exit code 3. etcdctl crashes on unknown operators and on compares of leases,
 /// so for it their exit code is 2. `quorate txn` can compare leases, given in hexadecimal.
-pub fn compare(line: &str, personality: Personality) -> Result<Compare, CliError> {
+pub fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
+    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
-    let (target, rest) = line.split_once('(').ok_or_else(malformed)?;
+    let (target, rest) = split_once(bytes, |&byte| byte == b'(').ok_or_else(malformed)?;
     let (key, rest) = unquote(rest).ok_or_else(malformed)?;
-    let rest = rest.strip_prefix(')').filter(|rest| rest.starts_with(' ')).ok_or_else(malformed)?.trim_start();
-    let (operator, rest) = rest.split_once(char::is_whitespace).ok_or_else(malformed)?;
-    let (value, _) = unquote(rest.trim_start()).ok_or_else(malformed)?;
+    let rest = rest.strip_prefix(b") ").ok_or_else(malformed)?.trim_ascii_start();
+    let (operator, rest) = split_once(rest, u8::is_ascii_whitespace).ok_or_else(malformed)?;
+    let (value, _) = unquote(rest.trim_ascii_start()).ok_or_else(malformed)?;
+    let (target, operator) = (&*String::from_utf8_lossy(target), &*String::from_utf8_lossy(operator));
 
     let number = |base| {
         let text = String::from_utf8_lossy(&value);
@@ -86,9 +88,10 @@ pub fn compare(line: &str, personality: Personality) -> Result<Compare, CliError
 ///
 /// # Errors
 /// A malformed line: exit code 3. Wrong arguments of a command: as for that command.
-pub fn operation(line: &str) -> Result<RequestOp, CliError> {
+pub fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
+    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
-    let words = words(line)?;
+    let words = words(bytes)?;
     if words.len() < 2 {
         return Err(invalid().hint("Write put, get or del with its arguments"));
     }
@@ -107,41 +110,44 @@ pub fn operation(line: &str) -> Result<RequestOp, CliError> {
 ///
 /// # Errors
 /// A double-quoted word with a wrong escape: exit code 3.
-pub fn words(line: &str) -> Result<Vec<OsString>, CliError> {
+pub fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
     let mut words = Vec::new();
-    let mut rest = line.trim_start();
-    while let Some(first) = rest.chars().next() {
+    let mut rest = line.as_ref().trim_ascii_start();
+    while let Some(first) = rest.first() {
         let (word, tail) = match first {
-            '"' if has_closing_quote(rest) => {
-                let text = format!("invalid quoted string in: {line}");
-                unquote(rest).ok_or_else(|| CliError::new(Kind::InvalidInput, text))?
-            }
-            '\'' if rest[1..].contains('\'') => {
-                let (word, tail) = rest[1..].split_once('\'').expect("a closing quote was found");
+            b'"' if has_closing_quote(rest) => unquote(rest).ok_or_else(|| {
+                CliError::new(Kind::InvalidInput, format!("invalid quoted string in: {}", String::from_utf8_lossy(line.as_ref())))
+            })?,
+            b'\'' if rest[1..].contains(&b'\'') => {
+                let (word, tail) = split_once(&rest[1..], |&byte| byte == b'\'').expect("a closing quote was found");
                 (word.into(), tail)
             }
             // A quote without a closing quote is ignored.
-            '"' | '\'' => {
-                rest = rest[1..].trim_start();
+            b'"' | b'\'' => {
+                rest = rest[1..].trim_ascii_start();
                 continue;
             }
             _ => {
-                let end = rest.find(char::is_whitespace).unwrap_or(rest.len());
-                (rest[..end].into(), &rest[end..])
+                let (word, tail) = split_once(rest, u8::is_ascii_whitespace).unwrap_or((rest, b""));
+                (word.into(), tail)
             }
         };
         words.push(OsString::from_vec(word));
-        rest = tail.trim_start();
+        rest = tail.trim_ascii_start();
     }
     Ok(words)
 }
 
+fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
+    text.iter().position(is_separator).map(|at| (&text[..at], &text[at + 1..]))
+}
+
 /// Whether the double quote at the start of `text` has a closing quote.
-fn has_closing_quote(text: &str) -> bool {
+fn has_closing_quote(text: &[u8]) -> bool {
     let mut escaped = false;
-    text[1..].chars().any(|c| {
-        let closing = c == '"' && !escaped;
-        escaped = c == '\\' && !escaped;
+    text[1..].iter().any(|&byte| {
+        let closing = byte == b'"' && !escaped;
+        escaped = byte == b'\\' && !escaped;
         closing
     })
 }

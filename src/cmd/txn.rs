@@ -68,16 +68,16 @@ fn read(input: &mut dyn BufRead, interactive: bool, personality: Personality) ->
 }
 
 /// Reads the lines before the next empty line.
-fn block(input: &mut dyn BufRead) -> Result<Vec<String>, CliError> {
+fn block(input: &mut dyn BufRead) -> Result<Vec<Vec<u8>>, CliError> {
     let mut lines = Vec::new();
     loop {
-        let mut line = String::new();
-        let read = input.read_line(&mut line).map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
-        if read == 0 || !line.ends_with('\n') {
+        let mut line = Vec::new();
+        let read = input.read_until(b'\n', &mut line).map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
+        if read == 0 || !line.ends_with(b"\n") {
             return Err(CliError::new(Kind::InvalidInput, "EOF").hint("End each of the three blocks with an empty line"));
         }
-        match line.trim() {
-            "" => return Ok(lines),
+        match line.trim_ascii() {
+            b"" => return Ok(lines),
             text => lines.push(text.to_owned()),
         }
     }
@@ -96,6 +96,13 @@ mod tests {
         let request = read_text("mod(\"t\") > \"0\"\n\n  put t 2\nget t\n\nput t 3\n\n").unwrap();
         assert_eq!((request.compare.len(), request.success.len(), request.failure.len()), (1, 2, 1));
         assert_eq!(read_text("\n\n\n").unwrap(), TxnRequest::default());
+    }
+
+    #[test]
+    fn bytes_that_are_not_utf8_are_kept() {
+        let mut raw = &b"value(\"\xff\") = \"\xfe\"\n\nput \xff '\xfd'\n\n\n"[..];
+        let escaped = "value(\"\\xff\") = \"\\xfe\"\n\nput \"\\xff\" \"\\xfd\"\n\n\n";
+        assert_eq!(read(&mut raw, false, Personality::Etcdctl).unwrap(), read_text(escaped).unwrap());
     }
 
     #[test]

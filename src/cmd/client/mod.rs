@@ -9,10 +9,10 @@
 //! - Other requests are repeated only if the server certainly did not process them. A write whose
 //!   response was lost may have taken effect, so the failure is reported.
 //!
-//! With several endpoints, a new connection is first tested with a status request. A suspended
-//! process accepts connections, and the one write that may be sent would be lost there.
+//! [`dial`] chooses the endpoint.
 
 mod address;
+mod dial;
 mod login;
 
 use super::{
@@ -20,13 +20,13 @@ use super::{
     error::{CliError, Kind, note},
     rpc_error,
 };
-use crate::core::security::tls::{ClientTls, connect::Connector};
+use crate::core::security::tls::ClientTls;
 use address::address;
 pub use address::discover_endpoints;
 use login::Login;
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::{
-    StatusRequest, auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
+    auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
     maintenance_client::MaintenanceClient, watch_client::WatchClient,
 };
 use quorate_proto::{
@@ -34,12 +34,9 @@ use quorate_proto::{
     v3lockpb::lock_client::LockClient,
 };
 use std::{error::Error, sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
-    Code, Request, Response, Status,
-    metadata::MetadataValue,
-    service::interceptor::InterceptedService,
-    transport::{Channel, Endpoint},
+    Code, Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel,
 };
 
 /// Limit of attempts for an idempotent request. Source: etcd's client.
@@ -50,14 +47,6 @@ const LOGINS_MAX: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// Longest pause between two rounds of connection attempts.
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// etcd's servers close connections that ping more often. gRPC clients in Go have the same minimum.
-const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
-/// Flow-control window of a stream: bytes of one response that may be unread.
-const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// Flow-control window of a connection. While small frames lie unread, h2 adds up what each lacks
-/// to 256 bytes. It closes the connection when the sum reaches half of this window. A watch with
-/// slow output must not get there.
-const CONNECTION_WINDOW_BYTES: u32 = 32 * STREAM_WINDOW_BYTES;
 /// API version that is sent to the server, which counts clients by it.
 const API_VERSION: &str = "3.7";
 
@@ -250,7 +239,11 @@ impl Client {
             let answer = match deadline {
                 Some(deadline) => {
                     request.set_timeout(deadline.saturating_duration_since(Instant::now()));
-                    timeout_at(deadline, rpc(connection, request)).await.map_err(|_| self.deadline_error())?
+                    let may_leave = retry == Retry::Idempotent && attempt == 1 && self.endpoints.len() > 1;
+                    tokio::select! {
+                        answer = timeout_at(deadline, rpc(connection.clone(), request)) => answer.map_err(|_| self.deadline_error())?,
+                        status = Box::pin(connection.until_leaderless()), if may_leave => Err(status),
+                    }
                 }
                 None => rpc(connection, request).await,
             };
@@ -303,77 +296,6 @@ impl Client {
             }
             sleep(pause).await;
             pause = (pause * 2).min(ROUND_PAUSE_MAX);
-        }
-    }
-
-    /// Returns an open connection after at most one attempt for each endpoint.
-    /// [`Client::last_error`] has the reason for a failure.
-    pub async fn connect_once(&self) -> Option<Connection> {
-        for _ in 0..self.endpoints.len() {
-            if let Some(connection) = self.dial_next().await {
-                return Some(connection);
-            }
-        }
-        None
-    }
-
-    /// Dials the next endpoint. After a failure, the one after it is next.
-    async fn dial_next(&self) -> Option<Connection> {
-        let at = self.state.lock().next % self.endpoints.len();
-        let endpoint = &self.endpoints[at];
-        self.debug(|| format!("dialing {endpoint}"));
-        let dialed = match self.global.dial_timeout {
-            Duration::ZERO => self.dial(endpoint).await,
-            limit => timeout(limit, self.dial(endpoint)).await.unwrap_or_else(|_| Err("no answer in time".to_owned())),
-        };
-        let mut state = self.state.lock();
-        match dialed {
-            Ok((connection, login_error)) => {
-                state.open = Some(connection.clone());
-                state.login_error = login_error;
-                Some(connection)
-            }
-            Err(error) => {
-                state.last_error = Some(format!("{endpoint}: {error}"));
-                state.next = at + 1;
-                drop(state);
-                self.debug(|| format!("{endpoint}: {error}"));
-                None
-            }
-        }
-    }
-
-    /// Connects and logs in. If the server refuses the login, its status is returned with the
-    /// connection.
-    async fn dial(&self, endpoint: &str) -> Result<(Connection, Option<Status>), String> {
-        let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
-        let connector = Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())?;
-        let channel = Endpoint::from(connector.uri())
-            .http2_keep_alive_interval(self.global.keepalive_time.max(KEEPALIVE_TIME_MIN))
-            .keep_alive_timeout(self.global.keepalive_timeout)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .connect_with_connector(connector)
-            .await
-            .map_err(|error| root_cause(&error))?;
-        let connection = Connection {
-            channel,
-            login: self.login.clone(),
-            request_bytes_max: self.global.request_bytes_max(),
-            response_bytes_max: self.global.response_bytes_max(),
-        };
-        if self.endpoints.len() > 1
-            && let Err(status) = connection.clone().maintenance().status(StatusRequest {}).await
-            && rpc_error::is_transport(&status)
-        {
-            return Err(rpc_error::text(&status));
-        }
-        match self.login.log_in(connection.channel.clone()).await {
-            Ok(()) => Ok((connection, None)),
-            Err(status) if rpc_error::is_transport(&status) || status.code() == Code::Unavailable => {
-                Err(rpc_error::text(&status))
-            }
-            Err(status) => Ok((connection, Some(status))),
         }
     }
 

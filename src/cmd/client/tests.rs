@@ -14,7 +14,7 @@ use tokio::{
     task::JoinHandle,
 };
 use tokio_stream::{Stream, wrappers::TcpListenerStream};
-use tonic::transport::Server;
+use tonic::transport::{Endpoint, Server};
 
 #[derive(Parser)]
 struct Flags {
@@ -169,6 +169,18 @@ async fn unreachable_endpoint_is_skipped() {
     put(&client(&[&stopped, &fake], &[])).await.unwrap();
     get(&client(&[&stopped, &fake], &[])).await.unwrap();
     assert_eq!(fake.requests(), 2);
+}
+
+#[tokio::test]
+async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() {
+    let (stopped, fake) = (Fake::stopped().await, Fake::start(Vec::new()).await);
+    let client = client(&[&stopped, &fake], &[]);
+    // Like a channel whose member has stopped: it connects again at the next request.
+    let channel = Endpoint::try_from(format!("http://{}", stopped.endpoint)).unwrap().connect_lazy();
+    client.state.lock().open =
+        Some(Connection { channel, login: Login::default(), request_bytes_max: 100, response_bytes_max: 100 });
+    put(&client).await.unwrap();
+    assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test]

@@ -1,7 +1,5 @@
 //! Quotes and unquotes strings with Go's escapes.
 
-use std::str;
-
 /// Formats bytes as a Go string literal. Printable text is not changed, everything else is escaped,
 /// invalid UTF-8 as `\xNN`.
 pub fn quote(bytes: &[u8]) -> String {
@@ -49,70 +47,61 @@ fn is_printable(c: char) -> bool {
 
 /// Parses a quoted string at the start of `text`: `"…"` with escapes, or `` `…` `` without. Returns
 /// its bytes and the text after the closing quote, or `None` if there is no such string.
-pub fn unquote(text: &str) -> Option<(Vec<u8>, &str)> {
-    if let Some(raw) = text.strip_prefix('`') {
-        let end = raw.find('`')?;
-        return Some((raw[..end].replace('\r', "").into_bytes(), &raw[end + 1..]));
+pub fn unquote(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
+    if let Some(raw) = text.strip_prefix(b"`") {
+        let end = raw.iter().position(|&byte| byte == b'`')?;
+        return Some((raw[..end].iter().copied().filter(|&byte| byte != b'\r').collect(), &raw[end + 1..]));
     }
-    let mut rest = text.strip_prefix('"')?;
+    let mut rest = text.strip_prefix(b"\"")?;
     let mut out = Vec::new();
     loop {
-        let c = rest.chars().next()?;
-        rest = &rest[c.len_utf8()..];
-        match c {
-            '"' => return Some((out, rest)),
-            '\n' => return None,
-            '\\' => rest = unescape(&mut out, rest)?,
-            c => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
+        match *rest.split_off_first()? {
+            b'"' => return Some((out, rest)),
+            b'\n' => return None,
+            b'\\' => rest = unescape(&mut out, rest)?,
+            byte => out.push(byte),
         }
     }
 }
 
 /// Parses one escape after its backslash and appends its value. Returns the rest of the text.
-fn unescape<'t>(out: &mut Vec<u8>, text: &'t str) -> Option<&'t str> {
-    let c = text.chars().next()?;
-    let rest = &text[c.len_utf8()..];
-    let simple = match c {
-        'a' => 0x07,
-        'b' => 0x08,
-        'f' => 0x0c,
-        'n' => b'\n',
-        'r' => b'\r',
-        't' => b'\t',
-        'v' => 0x0b,
-        '\\' | '"' => c as u8,
-        'x' => return number(rest, 2, 16).map(|(value, rest)| push_byte(out, value, rest)),
-        '0'..='7' => {
-            let (value, rest) = number(text, 3, 8)?;
-            return (value < 256).then(|| push_byte(out, value, rest));
-        }
-        'u' | 'U' => {
-            let (value, rest) = number(rest, if c == 'u' { 4 } else { 8 }, 16)?;
+fn unescape<'t>(out: &mut Vec<u8>, text: &'t [u8]) -> Option<&'t [u8]> {
+    let (&first, rest) = text.split_first()?;
+    let (value, rest) = match first {
+        b'a' => (0x07, rest),
+        b'b' => (0x08, rest),
+        b'f' => (0x0c, rest),
+        b'n' => (0x0a, rest),
+        b'r' => (0x0d, rest),
+        b't' => (0x09, rest),
+        b'v' => (0x0b, rest),
+        b'\\' | b'"' => (first.into(), rest),
+        b'x' => number(rest, 2, 16)?,
+        b'0'..=b'7' => number(text, 3, 8)?,
+        b'u' | b'U' => {
+            let (value, rest) = number(rest, if first == b'u' { 4 } else { 8 }, 16)?;
             out.extend_from_slice(char::from_u32(value)?.encode_utf8(&mut [0; 4]).as_bytes());
             return Some(rest);
         }
         _ => return None,
     };
-    out.push(simple);
+    out.push(u8::try_from(value).ok()?);
     Some(rest)
 }
 
-fn push_byte<'t>(out: &mut Vec<u8>, value: u32, rest: &'t str) -> &'t str {
-    out.push(value as u8);
-    rest
-}
-
-fn number(text: &str, digits: usize, base: u32) -> Option<(u32, &str)> {
-    let head = text.get(..digits)?;
-    if !head.chars().all(|c| c.is_digit(base)) {
-        return None;
-    }
-    Some((u32::from_str_radix(head, base).ok()?, &text[digits..]))
+fn number(text: &[u8], digits: usize, base: u32) -> Option<(u32, &[u8])> {
+    let (head, rest) = text.split_at_checked(digits)?;
+    let value = head.iter().try_fold(0, |value, &digit| Some(value * base + char::from(digit).to_digit(base)?))?;
+    Some((value, rest))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn unquote(text: &str) -> Option<(Vec<u8>, &str)> {
+        super::unquote(text.as_bytes()).map(|(bytes, rest)| (bytes, str::from_utf8(rest).unwrap()))
+    }
 
     #[test]
     fn unprintable_characters_are_escaped() {

@@ -106,6 +106,7 @@ pub fn explain_refusal(view: &View, refusal: &Refusal) -> CliError {
         Refusal::NameTaken { .. } => cli.hint("Choose another name for the new member"),
         Refusal::OtherName { .. } => cli.hint("Check the peer URLs; each member has its own"),
         Refusal::UrlTaken { .. } => cli.hint("Check the peer URLs, or remove that member first"),
+        Refusal::OtherLearner { .. } => cli.hint("Promote or remove the learner first, or use member remove and member add"),
         Refusal::UnknownOld { new, .. } => cli.hint(format!(
             "Check the id or name. If it was removed before, continue with: quorate member add {} --peer-urls={} --wait",
             new.name,

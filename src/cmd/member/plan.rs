@@ -106,6 +106,9 @@ pub enum Refusal {
     /// Some of the peer URLs belong to another member.
     #[error("the peer URL {url} belongs to member {who}")]
     UrlTaken { url: String, who: String },
+    /// Servers allow one learner by default, and do not report their limit.
+    #[error("{learner} is a learner, so the cluster may refuse the new member after {old} is removed")]
+    OtherLearner { learner: String, old: String },
     /// Neither the old member nor the new one exists.
     #[error(
         "no member has the id or name {old}, and none has the peer URLs {} of the new one; the members are {}",
@@ -164,14 +167,20 @@ fn replacement(
 ) -> Result<Step, Refusal> {
     let takes_over = old.peer_urls.iter().any(|url| new.peer_urls.contains(url));
     let first = takes_over || old.is_learner;
+    let remove_first = || match view.members.iter().find(|member| member.is_learner) {
+        Some(learner) if present.is_none() && !old.is_learner => {
+            Err(Refusal::OtherLearner { learner: learner.title(), old: old.title() })
+        }
+        _ => removal(view, old, false, may_move_leader),
+    };
     if !first && !view.is_healthy(old) && present.is_none_or(|member| member.is_learner) {
         if old.failed_checks < DOWN_AFTER_CHECKS {
             return Ok(Step::ConfirmDown(old.id));
         }
-        return removal(view, old, false, may_move_leader);
+        return remove_first();
     }
     if first {
-        return removal(view, old, false, may_move_leader);
+        return remove_first();
     }
     match present {
         None if old.name == new.name => Err(name_taken(old)),

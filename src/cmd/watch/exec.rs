@@ -8,6 +8,7 @@ use quorate_proto::mvccpb::{Event, event::EventType};
 use std::{
     ffi::{OsStr, OsString},
     os::unix::ffi::OsStrExt,
+    process::Stdio,
 };
 use tokio::process::Command;
 
@@ -18,7 +19,7 @@ use tokio::process::Command;
 /// The command cannot be started, or fails: exit code 1.
 pub async fn run(command: &[OsString], revision: i64, event: &Event) -> Result<(), CliError> {
     let Some((program, args)) = command.split_first() else { return Ok(()) };
-    let status = Command::new(program).args(args).envs(variables(revision, event)).status().await;
+    let status = Command::new(program).args(args).envs(variables(revision, event)).stdin(Stdio::null()).status().await;
     let problem = match status {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => status.to_string(),

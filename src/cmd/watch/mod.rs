@@ -10,6 +10,7 @@ mod exec;
 mod stream;
 
 use super::{
+    client::RpcError,
     context::{Context, Session},
     error::{CliError, Kind, note},
     gotext::{NumberError, parse_int},
@@ -99,7 +100,7 @@ async fn interactive(session: &Session, environment: &args::Environment) -> Resu
                 let Some(line) = line else {
                     return Err(CliError::new(Kind::InvalidInput, "error reading watch request line: EOF"));
                 };
-                command(&String::from_utf8_lossy(&line), &mut watcher, environment)?;
+                command(&line, &mut watcher, environment)?;
             }
             (watch, reply) = watcher.next() => show(session, &watch, &reply).await?,
         }
@@ -110,8 +111,9 @@ async fn interactive(session: &Session, environment: &args::Environment) -> Resu
 ///
 /// # Errors
 /// A `watch` line with wrong arguments ends the program: exit code 128.
-fn command(line: &str, watcher: &mut Watcher<'_>, environment: &args::Environment) -> Result<(), CliError> {
+fn command(line: &[u8], watcher: &mut Watcher<'_>, environment: &args::Environment) -> Result<(), CliError> {
     let mut words = words(line)?.into_iter();
+    let line = String::from_utf8_lossy(line);
     match words.next().as_deref().map(OsStrExt::as_bytes) {
         Some(b"watch") => {
             let words: Vec<OsString> = words.collect();
@@ -134,6 +136,9 @@ fn command(line: &str, watcher: &mut Watcher<'_>, environment: &args::Environmen
 /// Prints one reply and runs the command for its events.
 async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result<(), CliError> {
     if reply.canceled {
+        if let Some(refused) = session.client.login_error() {
+            return Err(RpcError::Login(Box::new(refused)).into());
+        }
         note(format_args!("watch was canceled ({})", reason(reply)));
     }
     let revision = reply.header.unwrap_or_default().revision;

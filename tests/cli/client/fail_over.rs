@@ -1,9 +1,9 @@
 //! Commands with several endpoints, some of which do not respond.
 
-use std::time::Instant;
+use std::{net::TcpListener, time::Instant};
 
-use super::{etcdctl, output, stdout};
-use crate::common::{Cluster, free_ports};
+use super::{WITHIN, etcdctl, output, stdout};
+use crate::common::{Cluster, free_ports, wait_until};
 
 #[tokio::test]
 async fn dead_endpoint_is_skipped() {
@@ -25,6 +25,19 @@ async fn write_skips_an_unresponsive_endpoint() {
     let endpoints = [follower, leader].map(|at| cluster.members[at].endpoint());
     let args = ["put", "k", "v", "--dial-timeout=500ms"];
     assert_eq!(stdout(&mut etcdctl(&endpoints, &args)).await, "OK\n");
+}
+
+#[tokio::test]
+async fn write_skips_silent_endpoints_and_members_without_a_leader() {
+    let (mut broken, healthy) = tokio::join!(Cluster::start(2, &[]), Cluster::single());
+    broken.members[1].kill();
+    let mut clients = broken.clients().await;
+    wait_until(WITHIN, "the leader is lost", async || clients.status().await.unwrap().leader == 0).await;
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoints = [silent.local_addr().unwrap().to_string(), broken.members[0].endpoint(), healthy.members[0].endpoint()];
+    assert_eq!(stdout(&mut etcdctl(&endpoints, &["put", "k", "v", "--dial-timeout=1h"])).await, "OK\n");
+    // A member without a leader is better than none.
+    assert_eq!(stdout(&mut etcdctl(&endpoints[..2], &["get", "k", "--consistency=s", "--dial-timeout=1s"])).await, "");
 }
 
 #[tokio::test]

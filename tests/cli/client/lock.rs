@@ -114,6 +114,15 @@ async fn lock_of_a_killed_holder_expires() {
 }
 
 #[tokio::test]
+async fn lost_lease_is_reported_without_waiting_for_the_server() {
+    let mut cluster = Cluster::single().await;
+    let mut holder = Running::start(&mut etcdctl(&cluster.endpoints(), &["lock", "a", "--ttl=2", "--command-timeout=1h"]));
+    holder.lines(2).await;
+    cluster.members[0].kill();
+    assert_eq!(holder.finish().await.1, Some(1));
+}
+
+#[tokio::test]
 async fn holder_exits_when_its_lease_is_revoked() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();

@@ -127,3 +127,21 @@ async fn watch_waits_for_a_server() {
     put_with_retries(&endpoints, "k", "v").await;
     assert_eq!(watch.lines(3).await, ["PUT", "k", "v"]);
 }
+
+#[tokio::test]
+async fn command_of_a_watch_does_not_read_standard_input() {
+    let cluster = Cluster::single().await;
+    stdout(&mut etcdctl(&cluster.endpoints(), &["put", "k", "v"])).await;
+    let mut watch =
+        Running::start(&mut etcdctl(&cluster.endpoints(), &["watch", "k", "--rev=1", "--", "sh", "-c", "cat; echo end"]));
+    watch.write_line("for the loop around the watch").await;
+    assert_eq!(watch.lines(4).await, ["PUT", "k", "v", "end"]);
+}
+
+#[tokio::test]
+async fn wrong_password_ends_a_watch_with_exit_code_2() {
+    let cluster = Cluster::single().await;
+    crate::gateway::enable_users(&cluster.endpoints()[0]).await;
+    let watch = Running::start(&mut etcdctl(&cluster.endpoints(), &["watch", "k", "--user=root:wrong"]));
+    assert_eq!(watch.finish().await, (Vec::new(), Some(2)));
+}

@@ -468,3 +468,11 @@ fn foreseen_steps_match_executed_steps() {
         assert_eq!(changing, walked, "{size} {down:?}");
     }
 }
+
+#[test]
+fn old_member_stays_if_another_learner_may_block_the_new_one() {
+    let mut model = Model::new(4, &[1]);
+    (model.members[1].is_learner, model.failed_checks) = (true, DOWN_AFTER_CHECKS);
+    let goal = Goal::Replace { old: 1, new: NewMember { name: "new".into(), peer_urls: vec![NEW_URL.into()], votes: true } };
+    assert!(matches!(plan(&model.view(), &goal, true), Err(Refusal::OtherLearner { .. })));
+}
