@@ -4,9 +4,9 @@
 //! correct and it is on disk.
 
 use std::{
-    fs::{self, File},
-    io::Write,
-    os::unix::fs::OpenOptionsExt,
+    fs::{self, File, TryLockError},
+    io::{self, Write},
+    os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
@@ -32,8 +32,7 @@ impl IncomingSnapshot {
         temporary.push(".part");
         let temporary = PathBuf::from(temporary);
         disk_space::check_file(path.parent().unwrap_or(path), expected)?;
-        let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary);
-        let file = DigestWriter::new(file.map_err(io_at(&temporary))?);
+        let file = DigestWriter::new(create_locked(&temporary).map_err(io_at(&temporary))?);
         Ok(Self { path: path.to_path_buf(), temporary, file, last: Vec::new() })
     }
 
@@ -66,10 +65,28 @@ impl IncomingSnapshot {
     }
 }
 
+/// Creates or empties a file, unless another command writes to it. Their bytes would be mixed.
+fn create_locked(path: &Path) -> io::Result<File> {
+    let file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    // Some file systems have no locks. A backup must work there too.
+    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !has_name(&file, path) {
+        return Err(io::Error::other("another command saves a snapshot under this name; wait for it, or choose another name"));
+    }
+    file.set_len(0)?;
+    Ok(file)
+}
+
+/// Whether an open file still has this name.
+fn has_name(file: &File, path: &Path) -> bool {
+    matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
+}
+
 impl Drop for IncomingSnapshot {
     fn drop(&mut self) {
-        // After `finish`, there is no such file.
-        let _ = fs::remove_file(&self.temporary);
+        if has_name(self.file.get_mut(), &self.temporary) {
+            // If it stays, the next attempt uses it again.
+            let _ = fs::remove_file(&self.temporary);
+        }
     }
 }
 
@@ -79,6 +96,14 @@ mod tests {
 
     use super::*;
     use crate::core::offline::recovery::RecoveryError;
+
+    #[test]
+    fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("snapshot.db");
+        let _first = IncomingSnapshot::create(&path, 44).unwrap();
+        assert!(IncomingSnapshot::create(&path, 44).is_err());
+    }
 
     #[test]
     fn only_a_complete_snapshot_gets_its_name() {
