@@ -155,7 +155,7 @@ impl ApplyLoop {
         }
         applier.end_batch();
         drop(applier);
-        let (entries, last) = (&entries[..applied], &entries[applied - 1]);
+        let last = &entries[applied - 1];
         self.progress.advance(last.index, last.term);
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
