@@ -13,7 +13,7 @@ use std::{
     io::{self, Write},
     pin::Pin,
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
@@ -49,7 +49,7 @@ const BLOB_BYTES: usize = 32 * 1024;
 const BLOBS_AHEAD: usize = 16;
 /// How long the queue of messages may stay full.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often the size of the disk file is checked while a client reads nothing.
+/// How often the size of the disk file is checked.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether the flush is complete.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
@@ -135,6 +135,7 @@ struct Blobs {
     /// For the time limits. Sending does not depend on the runtime that serves clients.
     runtime: Runtime,
     source: Arc<dyn SnapshotSource>,
+    next_quota_check: Instant,
 }
 
 impl Blobs {
@@ -147,6 +148,7 @@ impl Blobs {
             remaining: 0,
             runtime: Builder::new_current_thread().enable_time().build()?,
             source,
+            next_quota_check: now() + QUOTA_CHECK_INTERVAL,
         })
     }
 
@@ -155,6 +157,10 @@ impl Blobs {
             SnapshotResponse { header: None, remaining_bytes: self.remaining, blob, version: limits::CLUSTER_VERSION.into() };
         let deadline = now() + STALL_TIMEOUT;
         loop {
+            if now() >= self.next_quota_check {
+                self.source.may_stay_open().map_err(io::Error::other)?;
+                self.next_quota_check = now() + QUOTA_CHECK_INTERVAL;
+            }
             let reserving = async { tokio::time::timeout(QUOTA_CHECK_INTERVAL, self.messages.reserve()).await };
             match self.runtime.block_on(reserving) {
                 Ok(Ok(slot)) => {
@@ -162,7 +168,7 @@ impl Blobs {
                     return Ok(());
                 }
                 Ok(Err(_)) => return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the client has disconnected")),
-                Err(_) => self.source.may_stay_open().map_err(io::Error::other)?,
+                Err(_) => {}
             }
             if now() >= deadline {
                 let text = format!("the snapshot was given up: the client read nothing for {STALL_TIMEOUT:?}");

@@ -15,6 +15,7 @@ mod restore;
 mod save;
 #[cfg(test)]
 mod tests;
+mod writeback;
 
 use std::{fs::File, io, path::Path};
 

@@ -3,13 +3,13 @@
 //! 1. Open the data and check it.
 //! 2. Mark the directory as unfinished. Servers refuse it from now on.
 //! 3. Import the database into a new state file, and apply the rest of the log if there is one.
-//! 4. Set members, revision and position in the log, and put the state in use.
+//! 4. Set members, revision and position in the log, sync the state and put it in use.
 //! 5. Start an empty log after it.
 //! 6. Write the identity, which completes the directory.
 //!
 //! After an interruption, the next attempt starts again from the beginning.
 
-use std::sync::Arc;
+use std::{fs::File, sync::Arc};
 
 use super::{
     super::{
@@ -18,6 +18,8 @@ use super::{
     },
     SnapshotError, at,
     etcd_member::{EtcdMember, Source},
+    io_at,
+    writeback::Writeback,
 };
 use crate::core::{
     raft::LogPoint,
@@ -58,8 +60,12 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     dir.begin_filling()?;
     drop(dir.open_state()?);
     let path = dir.new_state_path();
-    let state = Arc::new(Lmdb::open(&path)?);
-    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total));
+    let state = Arc::new(Lmdb::open_unsynced(&path)?);
+    let (file, mut writeback) = (File::open(&path).map_err(io_at(&path))?, Writeback::default());
+    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| {
+        writeback.start(&file);
+        progress(bytes, total);
+    });
     let imported = imported.map_err(at(wanted.from.path()))?;
     let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
@@ -67,6 +73,7 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     let cluster = &wanted.cluster;
     cluster.take_over(state.as_ref(), BEGIN, revision, wanted.mark_compacted)?;
     drop(state);
+    file.sync_all().map_err(io_at(&path))?;
     dir.install_state(&path)?;
     start_log(&dir, BEGIN, BEGIN.term)?;
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{super::recovery::disk_space, SnapshotError, io_at};
+use super::{super::recovery::disk_space, SnapshotError, io_at, writeback::Writeback};
 use crate::core::storage::bbolt::digest::{DIGEST_BYTES, DigestWriter};
 
 /// A snapshot that is being saved. Dropping it removes the temporary file.
@@ -20,6 +20,7 @@ pub struct IncomingSnapshot {
     file: DigestWriter<File>,
     /// The last piece. The digest does not cover itself.
     last: Vec<u8>,
+    writeback: Writeback,
 }
 
 impl IncomingSnapshot {
@@ -33,7 +34,7 @@ impl IncomingSnapshot {
         let temporary = PathBuf::from(temporary);
         disk_space::check_file(path.parent().unwrap_or(path), expected)?;
         let file = DigestWriter::new(create_locked(&temporary).map_err(io_at(&temporary))?);
-        Ok(Self { path: path.to_path_buf(), temporary, file, last: Vec::new() })
+        Ok(Self { path: path.to_path_buf(), temporary, file, last: Vec::new(), writeback: Writeback::default() })
     }
 
     /// Adds a piece. The last piece must be the digest alone.
@@ -42,6 +43,7 @@ impl IncomingSnapshot {
     /// If the file cannot be written.
     pub fn add(&mut self, piece: &[u8]) -> Result<(), SnapshotError> {
         self.file.write_all(&self.last).map_err(io_at(&self.temporary))?;
+        self.writeback.start(self.file.get_mut());
         piece.clone_into(&mut self.last);
         Ok(())
     }

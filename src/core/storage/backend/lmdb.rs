@@ -1,6 +1,6 @@
 //! The backend on disk, with LMDB. Only this file uses the LMDB library.
 //!
-//! - Every commit is synced.
+//! - Every commit is synced, except while a restore fills a new file.
 //! - Read transactions are not tied to threads. The reader table is large, because each request
 //!   that reads from disk opens a transaction for a short time.
 //! - LMDB does not detect damaged pages. So each row ends with a checksum over its table, key and
@@ -92,12 +92,22 @@ impl Lmdb {
     /// # Errors
     /// When the file cannot be opened or is not an LMDB file.
     pub fn open(path: &Path) -> Result<Self> {
+        Self::open_for_writing(path, EnvFlags::empty())
+    }
+
+    /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a crash.
+    /// The caller must sync it before it is put in use.
+    pub fn open_unsynced(path: &Path) -> Result<Self> {
+        Self::open_for_writing(path, EnvFlags::NO_SYNC)
+    }
+
+    fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
         let place: Arc<str> = path.display().to_string().into();
         pages::check(path).map_err(|error| page_error(error, &place))?;
         allocate_lock_file(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
         // NO_READ_AHEAD is a hint to the system.
-        let env = open_env(path, &place, EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
+        let env = open_env(path, &place, flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
         let mut open = |table: Table| env.create_database(&mut txn, Some(table.name())).map_err(fault(&place, "open"));
@@ -155,8 +165,8 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
     loop {
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
         options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32).max_readers(READERS_MAX);
-        // SAFETY: none of these flags turns off syncing. NO_LOCK is used only together with
-        // READ_ONLY.
+        // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
+        // used only together with READ_ONLY.
         #[expect(unsafe_code, reason = "some of LMDB's flags give up safety; these do not")]
         unsafe {
             options.flags(flags)

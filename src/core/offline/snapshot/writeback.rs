@@ -1,0 +1,29 @@
+//! Lets the disk write a large file while it is still being produced.
+//!
+//! Otherwise the system keeps everything in memory until the final sync. That sync then takes
+//! seconds, and delays a member on the same disk.
+
+use std::{fs::File, num::NonZero};
+
+use rustix::fs::{Advice, fadvise};
+
+/// Bytes that are passed to the disk at a time, at least.
+const STEP_BYTES: u64 = 1 << 20;
+
+/// How much of a growing file was passed to the disk.
+#[derive(Default)]
+pub struct Writeback {
+    started: u64,
+}
+
+impl Writeback {
+    /// Starts to write what was appended. Does not wait, and does not replace a sync.
+    pub fn start(&mut self, file: &File) {
+        let end = file.metadata().map_or(0, |metadata| metadata.len() / STEP_BYTES * STEP_BYTES);
+        if let Some(bytes) = NonZero::new(end.saturating_sub(self.started)) {
+            // On this advice Linux starts to write changed pages. The final sync reports errors.
+            let _ = fadvise(file, self.started, Some(bytes), Advice::DontNeed);
+            self.started = end;
+        }
+    }
+}
