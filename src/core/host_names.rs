@@ -104,10 +104,17 @@ fn resolve(host: &str) -> io::Result<Addresses> {
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use std::sync::mpsc;
 
     use super::*;
+
+    /// Lets lookups of a host wait until the result is dropped.
+    pub fn hold_lookup(host: &str) -> mpsc::Sender<Addresses> {
+        let (answer, answered) = mpsc::channel();
+        begin(host, move |_| answered.recv().map_err(io::Error::other)).unwrap();
+        answer
+    }
 
     #[tokio::test]
     async fn names_and_addresses_are_looked_up() {

@@ -19,7 +19,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use crate::{
     auth::{self, with_token},
     clients::programs,
-    common::{Clients, Cluster, Member, ServerCommand},
+    common::{Clients, Cluster, Member, ServerCommand, put, range_all},
     snapshots::{make_dir, quorate, run},
 };
 
@@ -178,6 +178,32 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     ours.members[1].kill();
     let from = ours.members[1].data_dir.clone();
     check(&etcd, 3, &expected, |member| make_dir(&["migrate", "export", text(&from)], member)).await;
+}
+
+#[tokio::test]
+async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
+    let etcd = ServerCommand::from_line(text(&programs::etcd().await.join("etcd")));
+    let source = Cluster::single().await;
+    put(&mut source.clients().await, "exported", "v").await;
+    let mut cluster = Cluster::unjoined(&etcd, 2, &["--strict-reconfig-check=false"]);
+    let [first, second] = &mut cluster.members[..] else { unreachable!() };
+    first.set_initial_cluster(&format!("m1={}", first.peer_url()), "new");
+    make_dir(&["migrate", "export", "--endpoints", &source.endpoints()[0]], first);
+    first.restart().await;
+    quorate(&["etcdctl", "--endpoints", &first.endpoint(), "member", "add", "m2", "--peer-urls", &second.peer_url()]);
+    second.set_initial_cluster(&format!("m1={},m2={}", first.peer_url(), second.peer_url()), "existing");
+    second.restart().await;
+    let mut clients = Clients::to(&second.endpoint()).await;
+    assert_eq!(range_all(&mut clients).await.unwrap().count, 1);
+
+    // The commit index in etcd's log does not include the last write.
+    let leader = cluster.leader().await;
+    put(&mut clients, "acknowledged", "v").await;
+    cluster.members.iter_mut().for_each(Member::kill);
+    let mut imported = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    make_dir(&["migrate", "import", text(&cluster.members[leader].data_dir)], &imported.members[0]);
+    imported.members[0].restart().await;
+    assert_eq!(range_all(&mut imported.clients().await).await.unwrap().count, 2);
 }
 
 /// Deletes, compacts and writes, so that etcd changes and frees most pages of the file. Then

@@ -45,8 +45,7 @@ impl Args {
                 let text = "all members need the same data: save a snapshot, and give its path for each of them";
                 return Err(CliError::bad_args(text));
             }
-            scratch =
-                tempfile::tempdir_in(data_dir.parent().filter(|path| !path.as_os_str().is_empty()).unwrap_or(".".as_ref()))?;
+            scratch = tempfile::tempdir_in(data_dir.ancestors().skip(1).find(|path| path.is_dir()).unwrap_or(".".as_ref()))?;
             let path = scratch.path().join("snapshot.db");
             save(context, &path).await?;
             Export::Snapshot(path)

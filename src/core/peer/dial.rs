@@ -24,10 +24,7 @@ use super::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction},
     keep_alive::{IdleTimeout, PING_TIMEOUT},
-    limits::{
-        ATTEMPT_TIMEOUT, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX,
-        STREAM_WINDOW_BYTES,
-    },
+    limits::{CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX, STREAM_WINDOW_BYTES},
     moved_members::MovedMembers,
 };
 use crate::core::{
@@ -48,6 +45,8 @@ pub type Client = PeerClient<InterceptedService<Channel, Introduction>>;
 #[derive(Clone)]
 pub struct Caller {
     pub ids: Ids,
+    /// Time limit for connecting to one URL.
+    pub attempt_timeout: Duration,
     /// For URLs that need TLS.
     pub tls: Option<Arc<ClientTls>>,
     pub directories: Arc<Directories>,
@@ -66,7 +65,7 @@ pub enum DialError {
     /// One side does not accept the other's certificate, or does not use TLS.
     #[error("{url}: {reason}")]
     Tls { url: String, reason: String },
-    #[error("{url}: no answer within {ATTEMPT_TIMEOUT:?}")]
+    #[error("{url}: no answer in time; raise --election-timeout if the network is slow")]
     TimedOut { url: String },
     /// Another member or another cluster answered, or the peer does not know this member.
     #[error("{url}: {reason}")]
@@ -148,7 +147,7 @@ pub struct Dialled {
 pub async fn dial(urls: &[String], caller: &Caller, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, dial_one(url, caller, to, keep_alive_timeout)).await {
+        match tokio::time::timeout(caller.attempt_timeout, dial_one(url, caller, to, keep_alive_timeout)).await {
             Ok(Ok(dialled)) => return Ok(dialled),
             Ok(Err(error)) if !last.is_refusal() => last = error,
             Ok(Err(_)) => {}
@@ -161,7 +160,7 @@ pub async fn dial(urls: &[String], caller: &Caller, to: u64, keep_alive_timeout:
 
 async fn dial_one(url: &str, caller: &Caller, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let ids = caller.ids;
-    let connector = Connector::new(url, caller.tls.as_ref())?.with_tcp_timeout(CONNECT_TIMEOUT);
+    let connector = Connector::new(url, caller.tls.as_ref())?.with_tcp_timeout(caller.attempt_timeout / 4);
     let channel = Endpoint::from(connector.uri())
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)

@@ -81,11 +81,9 @@ pub const FRAME_BYTES_MAX: u32 = 256 * 1024;
 /// Concurrent calls on one connection. A link needs one stream; the others are for lease calls.
 pub const CONCURRENT_CALLS_MAX: u32 = 1024;
 
-/// Timeout of the TCP handshake.
-pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Timeout of one URL, from name lookup to the first response. That takes three round trips with
-/// TLS.
-pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
+/// Shortest timeout of one URL, from name lookup to the first response. That takes three round trips
+/// with TLS, and the TCP handshake may take a quarter of it. A longer election timeout replaces it.
+pub const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Attempts are never
 /// closer together than this.
 pub const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);

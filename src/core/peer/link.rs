@@ -28,8 +28,8 @@ use super::{
     connectivity::{Connectivity, Side},
     dial::{Caller, Client, DialError, Dialled, Removal, causes, dial},
     limits::{
-        ATTEMPT_TIMEOUT, CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK,
-        LINK_STABLE_AFTER, REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
+        CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
+        REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
     },
     message_type::{Route, check, is_urgent, route},
     queue::{Outgoing, PushError, Queue},
@@ -200,7 +200,7 @@ async fn open(peer: &Peer, stream: Route) -> Result<(Client, Streaming<wire::Bat
     peer.version.store(Some(Arc::new(version)));
     if !is_bulk {
         let caller = wire::Caller { peer_urls: peer.own_urls.to_vec() };
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, client.reach_me_at(caller)).await {
+        match tokio::time::timeout(peer.caller.attempt_timeout, client.reach_me_at(caller)).await {
             Ok(Ok(answer)) => peer.caller.moved_members.set(peer.id, answer.into_inner().members),
             Ok(Err(status)) => return Err(DialError::from_status(&url, &status)),
             Err(_) => return Err(DialError::TimedOut { url }),
@@ -208,7 +208,7 @@ async fn open(peer: &Peer, stream: Route) -> Result<(Client, Streaming<wire::Bat
     }
     let outgoing = peer.queue(stream).attach();
     let opening = async { if is_bulk { client.replicate(outgoing).await } else { client.control(outgoing).await } };
-    match tokio::time::timeout(ATTEMPT_TIMEOUT, opening).await {
+    match tokio::time::timeout(peer.caller.attempt_timeout, opening).await {
         Ok(Ok(response)) => Ok((client, response.into_inner())),
         Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
         Err(_) => Err(DialError::TimedOut { url }),

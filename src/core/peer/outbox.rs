@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use arc_swap::ArcSwap;
@@ -22,7 +22,7 @@ use super::{
     dial::Caller,
     directories::Directories,
     introduction::Ids,
-    limits::UNKNOWN_CALLERS_MAX,
+    limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
     link::{Peer, keep_connected},
     message_type::{Route, route},
     snapshot::{send, send::Report},
@@ -87,13 +87,25 @@ impl Outbox {
         own_urls: Vec<String>,
     ) -> Self {
         let own_urls = own_urls.into();
-        let caller = Caller { ids, tls: None, directories: Arc::new(Directories::unknown()), moved_members: Arc::default() };
+        let caller = Caller {
+            ids,
+            attempt_timeout: ATTEMPT_TIMEOUT_MIN,
+            tls: None,
+            directories: Arc::new(Directories::unknown()),
+            moved_members: Arc::default(),
+        };
         Self { caller, inbound, source, runtime, own_urls, peers: ArcSwap::default(), known: Mutex::default() }
     }
 
     /// Sets the TLS configuration for URLs that need it.
     pub fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
         self.caller.tls = tls;
+        self
+    }
+
+    /// Allows more time to connect if the election timeout is long, as it is on slow networks.
+    pub fn with_election_timeout(mut self, timeout: Duration) -> Self {
+        self.caller.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
         self
     }
 

@@ -9,24 +9,30 @@ use raft::eraftpb::MessageType;
 
 use super::convert::InvalidMessage;
 
-/// How far a term may be ahead of this member's own. A disconnected member raises its term at most
-/// about once a second, so this takes three years.
-const TERMS_AHEAD_MAX: u64 = 100_000_000;
-/// The highest accepted term and index: far above what a cluster reaches, and with enough values
-/// left above it.
-pub const NUMBER_MAX: u64 = 1 << 62;
-
+/// [`term_max`] on a machine whose clock is not set.
+const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
 /// How far an index may be ahead of this member's log. A leader needs years to write this many entries.
 const INDEXES_AHEAD_MAX: u64 = 1 << 40;
 
-/// Checks the terms and indexes of a message, with the term and the last index of the member that
-/// receives it.
-pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64) -> Result<(), InvalidMessage> {
-    // A new member takes over the cluster's term when it joins. Members of earlier versions do not
-    // tell it, and the cluster may have any age.
-    let term_max = if own_term == 0 { NUMBER_MAX } else { NUMBER_MAX.min(own_term.saturating_add(TERMS_AHEAD_MAX)) };
-    if message.term > term_max {
+/// Returns the highest plausible term: no cluster has had an election in every millisecond since 1970.
+///
+/// All members have about the same limit, and it rises faster than their terms. So they can still
+/// elect leaders after a forged term just below it. A limit relative to a member's own term would
+/// exclude members that missed the forged message.
+pub fn term_max(unix_millis: u64) -> u64 {
+    unix_millis.max(TERM_MAX_WITHOUT_CLOCK)
+}
+
+/// Checks the terms and indexes of a message, with the term, the last index and the time of the member
+/// that receives it.
+pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, unix_millis: u64) -> Result<(), InvalidMessage> {
+    // The `raft` crate does not compare a term of 0 with its own.
+    let is_of_leader = [MessageType::MsgHeartbeat, MessageType::MsgAppend].map(|kind| kind as i32).contains(&message.r#type);
+    if message.term > term_max(unix_millis) || (is_of_leader && message.term == 0) {
         return Err(InvalidMessage::Term { term: message.term, own: own_term });
+    }
+    if message.request_snapshot > last_index {
+        return Err(InvalidMessage::Index(message.request_snapshot));
     }
     // Only a leader gets these, for entries that it has sent.
     let is_acknowledgment = message.r#type == MessageType::MsgAppendResponse as i32 && !message.reject;
@@ -34,7 +40,7 @@ pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64) -> 
         return Err(InvalidMessage::Index(message.index));
     }
     let state = message.snapshot.as_ref().map_or(0, |state| state.index);
-    let indexes = [message.index, message.commit, message.reject_hint, message.request_snapshot, state];
+    let indexes = [message.index, message.commit, message.reject_hint, state];
     match indexes.into_iter().find(|index| *index > last_index.saturating_add(INDEXES_AHEAD_MAX)) {
         Some(index) => Err(InvalidMessage::Index(index)),
         None => Ok(()),
@@ -69,17 +75,19 @@ mod tests {
         *,
     };
 
+    const NOW: u64 = 1_800_000_000_000;
     const APPEND_KIND: i32 = 3;
     const VOTE_KIND: i32 = 5;
     const HEARTBEAT_KIND: i32 = 8;
 
     #[test]
-    fn only_a_member_without_a_term_accepts_any_term() {
-        let of_term = |term| wire::Message { term, ..wire::Message::default() };
-        assert_eq!(check(&of_term(TERMS_AHEAD_MAX * 2), 0, 0), Ok(()));
-        assert_eq!(check(&of_term(TERMS_AHEAD_MAX + 1), 1, 0), Ok(()));
-        assert!(check(&of_term(TERMS_AHEAD_MAX + 2), 1, 0).is_err());
-        assert!(check(&of_term(u64::MAX), 0, 0).is_err());
+    fn members_agree_again_after_a_forged_term_at_the_limit() {
+        let of_term = |term| wire::Message { r#type: HEARTBEAT_KIND, term, ..wire::Message::default() };
+        for own_term in [0, 2, term_max(NOW)] {
+            assert!(check(&of_term(0), own_term, 0, NOW).is_err());
+            assert!(check(&of_term(term_max(NOW) + 1), own_term, 0, NOW).is_err());
+            assert_eq!(check(&of_term(term_max(NOW) + 1), own_term, 0, NOW + 1000), Ok(()));
+        }
     }
 
     /// A single heartbeat with the highest term was stored by every member, and none could start
@@ -117,10 +125,10 @@ mod tests {
     #[test]
     fn only_entries_of_the_leader_can_be_acknowledged() {
         let response = |index, reject| wire::Message { r#type: 4, term: 7, index, reject, ..wire::Message::default() };
-        assert_eq!(check(&response(9, false), 7, 9), Ok(()));
-        assert_eq!(check(&response(10, false), 7, 9), Err(InvalidMessage::Index(10)));
-        assert_eq!(check(&response(10, true), 7, 9), Ok(()));
-        assert_eq!(check(&response(10, false), 8, 9), Ok(()), "messages of earlier terms have no effect");
+        assert_eq!(check(&response(9, false), 7, 9, NOW), Ok(()));
+        assert_eq!(check(&response(10, false), 7, 9, NOW), Err(InvalidMessage::Index(10)));
+        assert_eq!(check(&response(10, true), 7, 9, NOW), Ok(()));
+        assert_eq!(check(&response(10, false), 8, 9, NOW), Ok(()), "messages of earlier terms have no effect");
     }
 
     #[test]

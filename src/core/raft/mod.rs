@@ -56,7 +56,7 @@ pub use conf_change::MembershipChange;
 pub use convert::APPEND_BYTES_MAX;
 pub use effects::{Effects, Followers, Leadership, ProposeError, ReadReady, Role, Status};
 pub use log_store::{HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite};
-pub use message_checks::NUMBER_MAX;
+pub use message_checks::term_max;
 pub use node::{Node, NodeOptions};
 pub use recover::{bootstrap, change_entry, recover};
 

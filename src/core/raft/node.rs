@@ -103,6 +103,8 @@ pub struct Node {
     hold_committed: bool,
     /// The highest index reported as applied. The `raft` crate may learn it later.
     applied: u64,
+    /// The wall clock, which limits the terms of messages. The caller sets it.
+    pub unix_millis: u64,
 }
 
 /// Messages and committed entries that are released when write `after` is durable.
@@ -148,6 +150,7 @@ impl Node {
             election_timeouts: ElectionTimeouts::new(options.election_seed),
             options,
             out: Effects::default(),
+            unix_millis: 0,
             unsynced: VecDeque::new(),
             held: VecDeque::new(),
             install: None,
@@ -275,7 +278,7 @@ impl Node {
             self.probes.clear(message.from);
         }
         let (own_term, last_index) = (self.raw.raft.term, self.raw.raft.raft_log.last_index());
-        let plausible = message_checks::check(&message, own_term, last_index);
+        let plausible = message_checks::check(&message, own_term, last_index, self.unix_millis);
         if plausible.is_ok() {
             message_checks::assert_log_is_complete(&message, own_term, last_index);
         }

@@ -359,6 +359,7 @@ impl NodeLoop {
     }
 
     fn take_messages(&mut self, inbox: &mut Inbox) {
+        self.node.unix_millis = self.wiring.clock.unix_millis();
         for message in inbox.messages.drain(..) {
             // The leader sends dropped entries again. By then the state machine may have caught up.
             if message.r#type == message_type::APPEND && !message.entries.is_empty() && self.backlog.is_full() {

@@ -169,7 +169,8 @@ impl RunningMember {
         let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
         let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits().quota_bytes });
         let own_urls = config.initial_advertise_peer_urls.clone();
-        let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls);
+        let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls)
+            .with_election_timeout(config.election_timeout);
         let directories = open_directories(&dir, identity.member_id)?;
         let outbox = Arc::new(outbox.with_tls(member_tls.peer_calls.clone()).with_directories(directories));
         let known = peers_of(&state.members.read(), identity.member_id, &seeds);

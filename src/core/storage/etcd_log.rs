@@ -1,5 +1,5 @@
-//! The write-ahead log of an etcd member: reads that of one that does not run, and writes the first
-//! file for a new one.
+//! The write-ahead log of an etcd member: reads that of one that does not run. [`new_member`]
+//! writes the first files for a new one.
 //!
 //! ```text
 //! file      <sequence>-<first index>.wal, both in 16 hexadecimal digits
@@ -11,6 +11,8 @@
 //!
 //! Source: etcd 3.4 to 3.7.
 
+pub mod new_member;
+
 use std::{
     fs,
     io::{self, Read},
@@ -18,7 +20,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use prost::Message;
+use prost::{
+    Message,
+    encoding::{DecodeContext, decode_key},
+};
 
 /// Disks write at least this much at once. If a part of a record was never written, one of these
 /// sectors has zeros only.
@@ -38,6 +43,10 @@ pub enum EtcdLogError {
     Damaged { path: String, at: usize, detail: String },
     #[error("write-ahead log {path} begins with entry {found}, and the database ends with entry {applied}")]
     Gap { path: String, found: u64, applied: u64 },
+    #[error(
+        "write-ahead log {path} is damaged: it ends with entry {last}, but the database has entry {applied}; use another member"
+    )]
+    TooShort { path: String, last: u64, applied: u64 },
 }
 
 type Result<T> = std::result::Result<T, EtcdLogError>;
@@ -47,8 +56,8 @@ type Result<T> = std::result::Result<T, EtcdLogError>;
 pub struct EtcdLog {
     /// The entries after the requested index, in order and without gaps.
     pub entries: Vec<EtcdEntry>,
-    /// The last index that this member knew to be committed. It often lags.
-    pub commit: u64,
+    /// Index of the last entry or snapshot.
+    pub last: u64,
     /// Index of the last snapshot that the member has taken or received.
     pub snapshot: u64,
 }
@@ -77,39 +86,15 @@ struct Record {
     data: Bytes,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-struct HardState {
-    #[prost(uint64, tag = "1")]
-    term: u64,
-    #[prost(uint64, tag = "2")]
-    vote: u64,
-    #[prost(uint64, tag = "3")]
-    commit: u64,
-}
-
-/// The ids of the member and its cluster.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
-struct Metadata {
-    #[prost(uint64, tag = "1")]
-    member_id: u64,
-    #[prost(uint64, tag = "2")]
-    cluster_id: u64,
-}
-
-/// A change of membership. Type 0, which is left out, adds a member.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct ConfChange {
-    #[prost(uint64, tag = "3")]
-    member_id: u64,
-    /// The member as JSON.
-    #[prost(bytes = "vec", tag = "4")]
-    context: Vec<u8>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
 struct SnapshotRecord {
     #[prost(uint64, tag = "1")]
     index: u64,
+    #[prost(uint64, tag = "2")]
+    term: u64,
+    /// The encoded list of voters.
+    #[prost(bytes = "vec", tag = "3")]
+    configuration: Vec<u8>,
 }
 
 const METADATA: u64 = 1;
@@ -117,37 +102,6 @@ const ENTRY: u64 = 2;
 const HARD_STATE: u64 = 3;
 const CRC: u64 = 4;
 const SNAPSHOT: u64 = 5;
-
-/// Name of the first file of a log.
-pub const FIRST_FILE: &str = "0000000000000000-0000000000000000.wal";
-
-/// Returns the first file of a new member's log. Its entries add the members of the cluster, each
-/// given as its id and its JSON.
-pub fn first_etcd_log(member_id: u64, cluster_id: u64, members: &[(u64, Vec<u8>)]) -> Vec<u8> {
-    let (mut file, mut crc) = (Vec::new(), 0);
-    push(&mut file, &mut crc, CRC, Vec::new());
-    push(&mut file, &mut crc, METADATA, Metadata { member_id, cluster_id }.encode_to_vec());
-    push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord::default().encode_to_vec());
-    for ((id, json), index) in members.iter().zip(1..) {
-        let change = ConfChange { member_id: *id, context: json.clone() };
-        let entry = EtcdEntry { kind: 1, term: 1, index, data: change.encode_to_vec().into() };
-        push(&mut file, &mut crc, ENTRY, entry.encode_to_vec());
-    }
-    let hard_state = HardState { term: 1, vote: members[0].0, commit: members.len() as u64 };
-    push(&mut file, &mut crc, HARD_STATE, hard_state.encode_to_vec());
-    file
-}
-
-/// Appends a frame with a record.
-fn push(file: &mut Vec<u8>, crc: &mut u32, kind: u64, data: Vec<u8>) {
-    *crc = crc32c::crc32c_append(*crc, &data);
-    let record = Record { kind, crc: *crc, data: data.into() }.encode_to_vec();
-    let padding = record.len().next_multiple_of(8) - record.len();
-    let top = if padding == 0 { 0 } else { 0x80 | padding as u64 };
-    file.extend_from_slice(&(record.len() as u64 | top << 56).to_le_bytes());
-    file.extend_from_slice(&record);
-    file.resize(file.len() + padding, 0);
-}
 
 /// Reads a whole log, and returns the entries after `applied`.
 ///
@@ -167,6 +121,7 @@ pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let applied = applied.max(reading.log.snapshot);
     match reading.log.entries.first() {
         Some(first) if first.index > applied + 1 => Err(EtcdLogError::Gap { path: path(), found: first.index, applied }),
+        None if reading.log.last < applied => Err(EtcdLogError::TooShort { path: path(), last: reading.log.last, applied }),
         _ => Ok(reading.log),
     }
 }
@@ -218,11 +173,27 @@ impl Reading {
                 let record = Record::decode(bytes.slice(begin..end)).map_err(|_| "a record cannot be decoded".to_owned())?;
                 self.record(&record)
             }) {
+                if self.is_complete_record(&bytes[begin..]) {
+                    return Err((at, "the length of a record is wrong".to_owned()));
+                }
                 return if is_last && is_unfinished(bytes, begin, end) { Ok(()) } else { Err((at, detail)) };
             }
             at = end.expect("checked above") + padding;
         }
         Ok(())
+    }
+
+    /// Whether the bytes begin with the next record, whatever length its frame has.
+    fn is_complete_record(&self, mut bytes: &[u8]) -> bool {
+        let mut record = Record::default();
+        while record.data.is_empty() {
+            let field = decode_key(&mut bytes)
+                .and_then(|(tag, kind)| record.merge_field(tag, kind, &mut bytes, DecodeContext::default()));
+            if field.is_err() {
+                return false;
+            }
+        }
+        record.crc == crc32c::crc32c_append(self.crc.unwrap_or(0), &record.data)
     }
 
     fn record(&mut self, record: &Record) -> std::result::Result<(), String> {
@@ -243,6 +214,7 @@ impl Reading {
         match record.kind {
             ENTRY => {
                 let entry = EtcdEntry::decode(record.data.clone()).map_err(malformed)?;
+                self.log.last = entry.index;
                 // An entry replaces all earlier ones with its index or a higher one.
                 self.log.entries.truncate(self.log.entries.partition_point(|kept| kept.index < entry.index));
                 if entry.index > self.applied {
@@ -252,9 +224,9 @@ impl Reading {
                     self.log.entries.push(entry);
                 }
             }
-            HARD_STATE => self.log.commit = HardState::decode(record.data.clone()).map_err(malformed)?.commit,
             SNAPSHOT => {
                 self.log.snapshot = SnapshotRecord::decode(record.data.clone()).map_err(malformed)?.index;
+                self.log.last = self.log.last.max(self.log.snapshot);
                 // The leader has sent a newer database. It replaces all entries so far.
                 if self.log.snapshot > self.applied {
                     self.log.entries.clear();
@@ -283,7 +255,10 @@ fn is_unfinished(bytes: &[u8], begin: usize, end: Option<usize>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{
+        new_member::{FIRST_FILE, first_etcd_log, push},
+        *,
+    };
 
     fn entry(index: u64, term: u64, size: usize) -> Vec<u8> {
         EtcdEntry { kind: 0, term, index, data: vec![7; size].into() }.encode_to_vec()
@@ -298,7 +273,7 @@ mod tests {
         }
         // A new leader replaces the last three.
         push(&mut file, &mut crc, ENTRY, entry(7, 2, 2000));
-        push(&mut file, &mut crc, HARD_STATE, HardState { term: 2, vote: 1, commit: 7 }.encode_to_vec());
+        push(&mut file, &mut crc, HARD_STATE, vec![8, 2]);
         file
     }
 
@@ -312,14 +287,14 @@ mod tests {
     fn later_entries_replace_earlier_ones() {
         let log = read(sample(), 4, true).unwrap();
         assert_eq!(log.entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(), [(5, 1), (6, 1), (7, 2)]);
-        assert_eq!(log.commit, 7);
+        assert_eq!(log.last, 7);
     }
 
     #[test]
     fn received_database_replaces_earlier_entries() {
         let mut file = sample();
         let mut crc = read_crc(&file);
-        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index: 20 }.encode_to_vec());
+        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index: 20, ..Default::default() }.encode_to_vec());
         push(&mut file, &mut crc, ENTRY, entry(21, 3, 10));
         let log = read(file.clone(), 4, true).unwrap();
         assert_eq!((log.snapshot, log.entries.len(), log.entries[0].index), (20, 1, 21));
@@ -328,11 +303,22 @@ mod tests {
     }
 
     #[test]
-    fn first_file_adds_the_members() {
+    fn first_file_ends_with_a_snapshot() {
         let members = [(5, b"{}".to_vec()), (7, b"{}".to_vec())];
         let log = read(first_etcd_log(7, 9, &members), 0, false).unwrap();
-        assert_eq!((log.commit, log.snapshot, log.entries.len()), (2, 0, 2));
-        assert!(log.entries.iter().all(|entry| entry.kind == 1 && entry.term == 1));
+        assert_eq!((log.last, log.snapshot), (2, 2));
+    }
+
+    #[test]
+    fn damage_is_not_taken_for_the_end_of_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(FIRST_FILE), sample()).unwrap();
+        assert!(matches!(read_etcd_log(dir.path(), 8), Err(EtcdLogError::TooShort { last: 7, .. })));
+        // The first entry now seems to reach into the reserved space.
+        let mut file = sample();
+        file.resize(1 << 17, 0);
+        file[34] ^= 1;
+        assert_eq!(read(file, 0, true).unwrap_err(), (32, "the length of a record is wrong".to_owned()));
     }
 
     #[test]

@@ -19,7 +19,7 @@ use quorate_proto::{
     migration::{Lease, Position, Record},
     mvccpb::KeyValue,
 };
-use tokio::time::sleep;
+use tokio::time::Instant;
 
 use super::{
     copy::{Copy, SNAPSHOT_ATTEMPTS, position_and_hash},
@@ -51,7 +51,7 @@ pub struct Comparison {
     compared: Position,
     /// All revisions up to here were compared.
     complete: i64,
-    /// The time to live of the snapshot's leases, in seconds. It never changes.
+    /// The time to live of the snapshot's leases, in seconds.
     granted_secs: HashMap<i64, i64>,
     /// The keys that have a lease.
     attached: HashMap<Bytes, i64>,
@@ -64,6 +64,8 @@ impl Comparison {
     /// The clusters differ, or one of them does not answer.
     pub async fn begin(copy: &mut Copy) -> Result<Self, CliError> {
         for _ in 0..SNAPSHOT_ATTEMPTS {
+            let revision = copy.source.revision().await?;
+            copy.reach(revision).await?;
             copy.sent = Some(VecDeque::new());
             let first = copy.target.received().main;
             let Some(Contents { hash: theirs, granted_secs, attached }) = read_snapshot(copy).await? else { continue };
@@ -72,7 +74,7 @@ impl Comparison {
             let ours = if at < first { None } else { copy.target.hash_at(at, theirs.compact_revision).await? };
             let Some((ours, sent)) = ours.zip(copy.sent.as_mut()) else {
                 note("The snapshot is too old to be compared; asking for another one");
-                sleep(Duration::from_secs(1)).await;
+                pause(copy).await?;
                 continue;
             };
             if ours != theirs.hash {
@@ -132,6 +134,8 @@ impl Comparison {
         if lease == 0 {
             self.attached.remove(&key);
         } else {
+            // The id may have been granted again, with another time.
+            self.granted_secs.remove(&lease);
             self.attached.insert(Bytes::copy_from_slice(&key), lease);
         }
     }
@@ -167,11 +171,20 @@ async fn read_snapshot(copy: &mut Copy) -> Result<Option<Contents>, CliError> {
         Ok(contents) => Ok(Some(contents)),
         Err(error) if error.kind() == Kind::Interrupted => {
             note(format_args!("{error}; trying again"));
-            sleep(Duration::from_secs(1)).await;
+            pause(copy).await?;
             Ok(None)
         }
         Err(error) => Err(error),
     }
+}
+
+/// Pauses before the next snapshot. Copying continues, or the source could compact what is missing.
+async fn pause(copy: &mut Copy) -> Result<(), CliError> {
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_secs(1) {
+        copy.advance(IDLE).await?;
+    }
+    Ok(())
 }
 
 fn broken(error: tokio::task::JoinError) -> CliError {

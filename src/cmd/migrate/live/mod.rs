@@ -112,7 +112,8 @@ impl Args {
             Context { personality: context.personality, global: self.source_flags(&target, user), line: context.line.clone() };
         let source = Source::connect(from).await.map_err(|error| error.wrapped(|text| format!("source: {text}")))?;
         let target =
-            Target::connect(&target, source.cluster_id).await.map_err(|error| error.wrapped(|text| format!("target: {text}")))?;
+            Target::connect(&target, source.cluster_id).await.map_err(|error| error.wrapped(|text| format!("target: {text}")));
+        let target = target.map_err(|error| if self.abort { error.hint(switch::STILL_FROZEN) } else { error })?;
         let directory = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
         let mut copy = Copy::new(source, target, directory);
         if self.status {
@@ -169,6 +170,10 @@ async fn follow(copy: &mut Copy) -> Result<(), CliError> {
     // Users come first, so that no client reads keys without permission.
     copy.copy_settings().await?;
     let goal = copy.source.revision().await?;
+    if goal < copy.target.state.revision {
+        let text = format!("the source is at revision {goal}, below the target; it may have been restored from a backup");
+        return Err(CliError::new(Kind::General, text).hint("Start the target again with empty data directories"));
+    }
     copy.reach(goal).await?;
     output::line(&format!("Up to date at revision {}; following", copy.target.state.revision))?;
     let mut settled = None::<Instant>;
@@ -183,7 +188,7 @@ async fn follow(copy: &mut Copy) -> Result<(), CliError> {
 
 async fn abort(copy: &mut Copy) -> Result<(), CliError> {
     if copy.target.state.source == 0 {
-        return Err(CliError::new(Kind::General, "there is no migration to this target"));
+        return Err(CliError::new(Kind::General, "there is no migration to this target").hint(switch::STILL_FROZEN));
     }
     if switch::release(copy).await? {
         return output::line("The source accepts writes. The target keeps its data, and `quorate migrate live` continues");

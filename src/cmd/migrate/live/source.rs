@@ -55,7 +55,7 @@ impl Source {
 
     /// Returns the compact revision, or -1. `known` is an earlier answer.
     pub async fn compact_revision(&self, known: i64) -> Result<i64, CliError> {
-        match self.ask(one_key(known.max(0) + 1), async |to, request| to.kv().range(request).await).await {
+        match self.ask(one_key(known.max(1)), async |to, request| to.kv().range(request).await).await {
             Err(RpcError::Status(status)) if status.message() == rpc_error::REQUIRED_COMPACTED => {}
             Err(RpcError::Status(status)) if status.message() == rpc_error::REQUIRED_FUTURE => return Ok(known),
             Err(error) => return Err(error.into()),

@@ -20,8 +20,12 @@ use crate::cmd::{
     output,
 };
 
-/// The source is frozen when the rest takes less than this to copy.
+/// The source is frozen when the rest takes less than this to copy, or no less than the time before.
 const CAUGHT_UP: Duration = Duration::from_millis(200);
+
+/// The remedy if the source cannot be released, because the target may be open.
+pub const STILL_FROZEN: &str = "The source may still refuse writes. Run `quorate migrate live --abort` as soon as both clusters answer. \
+    If the target is lost and no client has written to it, stop it permanently and run `quorate alarm disarm` on the source";
 
 /// Copies everything, and opens the target instead of the source. Gives up if changes would be refused for longer than `limit`.
 pub async fn finish(copy: &mut Copy, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
@@ -60,6 +64,7 @@ async fn prepare(copy: &mut Copy) -> Result<Comparison, CliError> {
     // Users come first, so that no client reads keys without permission.
     copy.copy_settings().await?;
     let mut comparison = Comparison::begin(copy).await?;
+    let mut before = Duration::MAX;
     loop {
         let revision = copy.source.revision().await?;
         let began = Instant::now();
@@ -67,9 +72,10 @@ async fn prepare(copy: &mut Copy) -> Result<Comparison, CliError> {
         comparison.reach(copy, revision).await?;
         let copied_within = began.elapsed();
         copy.copy_settings().await?;
-        if copied_within < CAUGHT_UP {
+        if copied_within < CAUGHT_UP || copied_within >= before {
             return Ok(comparison);
         }
+        before = copied_within;
     }
 }
 
@@ -100,9 +106,7 @@ async fn open_target(copy: &mut Copy, comparison: &mut Comparison) -> Result<(),
 
 /// Lets the source accept changes again. Returns `false` if the target is open already.
 pub async fn release(copy: &mut Copy) -> Result<bool, CliError> {
-    let explain = |error: CliError| {
-        error.hint("The source may still refuse writes. Run `quorate migrate live --abort` as soon as both clusters answer")
-    };
+    let explain = |error: CliError| error.hint(STILL_FROZEN);
     // Another run may have begun a session.
     copy.target.refresh().await.map_err(explain)?;
     if !copy.target.begin(false).await.map_err(explain)? {

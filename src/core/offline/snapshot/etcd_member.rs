@@ -28,7 +28,7 @@ use crate::core::{
     storage::{
         backend::{Backend, Durable, Lmdb, Table, table::meta},
         bbolt::Database,
-        etcd_log::{EtcdEntry, EtcdLog, read_etcd_log},
+        etcd_log::{EtcdEntry, read_etcd_log},
     },
 };
 
@@ -89,7 +89,9 @@ impl EtcdMember {
             // The leader had sent a database, and the member was killed before it used it.
             (database, position) = open_database(&snap.join(format!("{:016x}.snap.db", log.snapshot)))?;
         }
-        Ok(Self { entries: committed(log, position), database, position })
+        // All entries count, as if this member became the leader. The commit index in the log lags
+        // behind acknowledged writes.
+        Ok(Self { entries: log.entries, database, position })
     }
 
     /// Applies the remaining entries to the imported state. Returns the revision.
@@ -97,7 +99,7 @@ impl EtcdMember {
     /// # Errors
     /// If an entry cannot be applied.
     pub fn replay(self, state: Arc<Lmdb>) -> Result<i64, SnapshotError> {
-        let FilePosition { index, term, .. } = self.position;
+        let FilePosition { index, term } = self.position;
         let applied = encode_applied(&AppliedState { index, term, ..AppliedState::default() });
         state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;
         let mut replay = Replay::begin(Arc::new(Backend::open(state)?))?;
@@ -111,13 +113,6 @@ fn open_database(path: &Path) -> Result<(Database<File>, FilePosition), Snapshot
     let database = open(path, false)?;
     let position = position_of_file(&database).map_err(at(path))?;
     Ok((database, position))
-}
-
-/// Returns the entries that are certainly committed. The only voter of a cluster commits whatever
-/// it has logged. With several voters, entries above the known commit index may have been lost.
-fn committed(log: EtcdLog, position: FilePosition) -> Vec<EtcdEntry> {
-    let is_alone = position.voters <= 1;
-    log.entries.into_iter().take_while(|entry| is_alone || entry.index <= log.commit).collect()
 }
 
 /// Converts an entry. Changes of membership and of members' attributes have no effect, since the

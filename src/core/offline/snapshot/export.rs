@@ -1,12 +1,13 @@
 //! Creates the data directory of one member of a new etcd cluster.
 //!
 //! ```text
-//! member/snap/db     the data, without members and without a position in the log
-//! member/wal/*.wal   an entry for each member of the new cluster
+//! member/snap/db       the data, with the members of the new cluster
+//! member/snap/*.snap   a Raft snapshot with the same members
+//! member/wal/*.wal     an entry for each of them
 //! ```
 //!
-//! etcd applies these entries when it first starts. Everything is written to `member.part`, which is
-//! renamed when it is complete.
+//! Everything is written to `member.part`, which is renamed when it is complete. Until then `member`
+//! is a file, so that etcd does not start as an empty member.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -28,9 +29,12 @@ use crate::core::{
         backend::Durable,
         bbolt::{Buckets, measure, write},
         data_dir::{DataDirError, unchanged::is_vacant},
-        etcd_log::{FIRST_FILE, first_etcd_log},
+        etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
     },
 };
+
+/// The text of the file `member`.
+const UNFINISHED: &str = "`quorate migrate export` has not finished. Run it again.\n";
 
 /// Where the data of an export comes from.
 #[derive(Clone, Debug)]
@@ -43,7 +47,7 @@ pub enum Export {
 /// Creates the data directory.
 ///
 /// # Errors
-/// See [`SnapshotError`]. An interrupted export leaves only `member.part`.
+/// See [`SnapshotError`]. etcd does not start on the directory of an interrupted export.
 pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), SnapshotError> {
     let part = begin(data_dir)?;
     if let Err(error) = fill(&part, from, cluster) {
@@ -52,7 +56,7 @@ pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<()
         return Err(error);
     }
     let member = data_dir.join("member");
-    fs::rename(&part, &member).map_err(io_at(&member))?;
+    fs::remove_file(&member).and_then(|()| fs::rename(&part, &member)).map_err(io_at(&member))?;
     sync(data_dir)
 }
 
@@ -61,19 +65,21 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), Snapshot
     match from {
         Export::Snapshot(path) => {
             let snapshot = open(path, true)?;
-            write_database(path, &database, |file| copy(&snapshot, file))?;
+            write_database(path, &database, cluster, |file| copy(&snapshot, file))?;
         }
         Export::Member(paths) => {
             let scratch = tempfile::tempdir_in(part).map_err(io_at(part))?;
             let state = Survivor::open(paths)?.copy_state(&scratch.path().join("state.mdb"))?;
             let disk = state.read()?;
-            write_database(&paths.data_dir, &database, |file| export_state(disk.as_ref(), file))?;
+            write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?;
         }
     }
     let mut members: Vec<_> = cluster.members.iter().map(|member| (member.id, member_json(member))).collect();
     members.sort();
     let log = first_etcd_log(cluster.own, cluster.cluster_id, &members);
     create_file(&part.join("wal").join(FIRST_FILE), |file| Ok(file.write_all(&log)?))?;
+    let (name, snapshot) = first_etcd_snapshot(&members);
+    create_file(&part.join("snap").join(name), |file| Ok(file.write_all(&snapshot)?))?;
     [&part.join("snap"), &part.join("wal"), part].into_iter().try_for_each(sync)
 }
 
@@ -83,12 +89,18 @@ fn begin(data_dir: &Path) -> Result<PathBuf, SnapshotError> {
     if part.exists() {
         fs::remove_dir_all(&part).map_err(io_at(&part))?;
     }
+    let member = data_dir.join("member");
+    if member.is_file() && fs::read(&member).is_ok_and(|text| UNFINISHED.as_bytes().starts_with(&text)) {
+        fs::remove_file(&member).map_err(io_at(&member))?;
+    }
     if !is_vacant(data_dir)? {
         return Err(DataDirError::NotEmpty { path: data_dir.display().to_string() }.into());
     }
     for folder in [part.join("snap"), part.join("wal")] {
         DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(io_at(&folder))?;
     }
+    create_file(&member, |file| Ok(file.write_all(UNFINISHED.as_bytes())?))?;
+    sync(data_dir)?;
     Ok(part)
 }
 
@@ -96,9 +108,14 @@ fn begin(data_dir: &Path) -> Result<PathBuf, SnapshotError> {
 fn write_database(
     source: &Path,
     path: &Path,
+    cluster: &NewCluster,
     fill: impl Fn(&mut dyn Buckets) -> Result<(), EtcdFileError>,
 ) -> Result<(), SnapshotError> {
-    let fill = |file: &mut dyn Buckets| fill(&mut ForNewCluster::new(file));
+    let fill = |file: &mut dyn Buckets| {
+        let mut file = ForNewCluster::new(file, &cluster.members);
+        fill(&mut file)?;
+        Ok::<_, EtcdFileError>(file.end_bucket()?)
+    };
     let bytes = measure(fill).map_err(at(source))?;
     disk_space::check_file(path, bytes)?;
     create_file(path, |file| write(file, bytes, fill))

@@ -33,7 +33,7 @@ pub use save::IncomingSnapshot;
 use super::recovery::RecoveryError;
 use crate::core::{
     raft::LogFault,
-    state::etcd::{EtcdFileError, hash_kv_of_file, status_of_file},
+    state::etcd::{EtcdFileError, check_version, hash_kv_of_file, status_of_file},
     storage::{
         backend::BackendError,
         bbolt::{BboltError, Database, digest},
@@ -52,8 +52,8 @@ pub enum SnapshotError {
     #[error("{path} cannot be used: {source}")]
     File { path: String, source: EtcdFileError },
     #[error(
-        "{path} has no SHA-256 at its end: it is incomplete, or it is the database file of a member; for the latter, give \
-         --skip-hash-check"
+        "{path} has no SHA-256 at its end: it is incomplete, or it is the database file of a member; for the latter, use \
+         snapshot restore --skip-hash-check"
     )]
     NoDigest { path: String },
     #[error("{path} is not the data directory of an etcd member: it has no member/snap/db")]
@@ -107,15 +107,22 @@ fn open(path: &Path, check_digest: bool) -> Result<Database<File>, SnapshotError
     if check_digest {
         digest::verify(&file).map_err(at(path))?;
     }
-    Database::open(file).map_err(at(path))
+    let database = Database::open(file).map_err(at(path))?;
+    check_version(&database).map_err(at(path))?;
+    Ok(database)
 }
 
-/// Returns the summary of a file. It is read completely, but its digest is not checked.
+/// Opens a snapshot and checks its SHA-256, or opens the database of a member, which has none.
+fn open_any(path: &Path) -> Result<Database<File>, SnapshotError> {
+    open(path, digest::has_digest(path.metadata().map_err(io_at(path))?.len()))
+}
+
+/// Returns the summary of a file. It is read completely.
 ///
 /// # Errors
 /// If the file cannot be read or is damaged.
 pub fn status(path: &Path) -> Result<FileStatus, SnapshotError> {
-    status_of_file(&open(path, false)?).map_err(at(path))
+    status_of_file(&open_any(path)?).map_err(at(path))
 }
 
 /// Returns HashKV of a file, at a revision or at the last one (0).
@@ -123,5 +130,5 @@ pub fn status(path: &Path) -> Result<FileStatus, SnapshotError> {
 /// # Errors
 /// If the file cannot be read or is damaged, or has no such revision.
 pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, SnapshotError> {
-    hash_kv_of_file(&open(path, false)?, revision).map_err(at(path))
+    hash_kv_of_file(&open_any(path)?, revision).map_err(at(path))
 }

@@ -110,6 +110,9 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
     let mut flipped = good.clone();
     flipped[60_000] ^= 1;
     assert!(refused(&flipped, false).contains("it was changed after it was saved"));
+    assert!(status(&path).unwrap_err().to_string().contains("it was changed after it was saved"));
+    let newer = regex::bytes::Regex::new("storageVersion3").unwrap().replace_all(&good, b"storageVersion4");
+    assert!(refused(&newer, true).contains("its storage version is 4.7.0"));
     assert!(refused(&good[..good.len() - 32], false).contains("--skip-hash-check"));
     assert!(refused(&good[..60_000], true).contains("it is cut off"));
     assert!(!wanted.to.data_dir.exists());
@@ -189,6 +192,8 @@ fn interrupted_export_begins_anew() {
     let root = tempfile::tempdir().unwrap();
     let from = Export::Snapshot(snapshot(root.path()));
     let (cluster, to) = (of_three(root.path(), "m1").cluster, root.path().join("etcd"));
+    export(&Export::Snapshot(root.path().join("missing")), &cluster, &to).unwrap_err();
+    assert!(to.join("member").is_file(), "etcd cannot start on it");
     unpack(KILLED[0].0, &to.join("member.part/snap/db"));
     export(&from, &cluster, &to).unwrap();
     let names: Vec<_> = fs::read_dir(&to).unwrap().map(|entry| entry.unwrap().file_name()).collect();

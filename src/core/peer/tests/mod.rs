@@ -263,7 +263,13 @@ impl SnapshotReader for Reader {
 
 /// A member that calls others but has no listener.
 fn caller(ids: Ids) -> Caller {
-    Caller { ids, tls: None, directories: Arc::new(Directories::unknown()), moved_members: Arc::default() }
+    Caller {
+        ids,
+        attempt_timeout: super::limits::ATTEMPT_TIMEOUT_MIN,
+        tls: None,
+        directories: Arc::new(Directories::unknown()),
+        moved_members: Arc::default(),
+    }
 }
 
 /// One member: its links and the calls that it has received.

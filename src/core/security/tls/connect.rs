@@ -104,8 +104,7 @@ impl Connector {
     /// If the host has no address, or the resolver does not answer in time.
     pub async fn look_up(&self) -> io::Result<()> {
         if let Target::Tcp(uri) = &self.target {
-            let host = uri.host().unwrap_or_default();
-            host_names::look_up(host.trim_start_matches('[').trim_end_matches(']')).await?;
+            addresses_of(uri).await?;
         }
         Ok(())
     }
@@ -118,10 +117,13 @@ impl Connector {
         let socket = match &self.target {
             Target::Unix(path) => Socket::Unix(UnixStream::connect(path).await?),
             Target::Tcp(uri) => {
-                let mut connector = HttpConnector::new_with_resolver(CachedResolver);
+                let addresses = addresses_of(uri).await?;
+                // The connector divides its timeout among the addresses.
+                let timeout = self.tcp_timeout.map(|timeout| timeout * addresses.len().min(TIMEOUTS_MAX) as u32);
+                let mut connector = HttpConnector::new_with_resolver(Resolved(addresses));
                 connector.enforce_http(false);
                 connector.set_nodelay(true);
-                connector.set_connect_timeout(self.tcp_timeout);
+                connector.set_connect_timeout(timeout);
                 let connected = connector.call(uri.clone()).await.map_err(innermost)?;
                 Socket::Tcp(connected.into_inner())
             }
@@ -135,11 +137,18 @@ impl Connector {
     }
 }
 
-/// Resolves host names with [`host_names`].
-#[derive(Clone)]
-struct CachedResolver;
+/// Up to this many addresses of a host get a whole TCP timeout each. More addresses share that time.
+const TIMEOUTS_MAX: usize = 3;
 
-impl Service<Name> for CachedResolver {
+async fn addresses_of(uri: &Uri) -> io::Result<host_names::Addresses> {
+    host_names::look_up(uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']')).await
+}
+
+/// A resolver that returns addresses which were looked up before.
+#[derive(Clone)]
+struct Resolved(host_names::Addresses);
+
+impl Service<Name> for Resolved {
     type Response = std::vec::IntoIter<SocketAddr>;
     type Error = io::Error;
     type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
@@ -148,11 +157,10 @@ impl Service<Name> for CachedResolver {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, name: Name) -> Self::Future {
-        Box::pin(async move {
-            let found = host_names::look_up(name.as_str()).await?;
-            Ok(found.iter().map(|address| SocketAddr::new(*address, 0)).collect::<Vec<_>>().into_iter())
-        })
+    fn call(&mut self, _: Name) -> Self::Future {
+        // The connector sets the port.
+        let addresses: Vec<_> = self.0.iter().map(|address| SocketAddr::new(*address, 0)).collect();
+        Box::pin(async { Ok(addresses.into_iter()) })
     }
 }
 

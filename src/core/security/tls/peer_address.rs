@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use hickory_resolver::{
     TokioResolver,
     net::NetError,
@@ -38,24 +39,14 @@ async fn check_address_by(
     if (names.is_empty() && addresses.is_empty()) || addresses.iter().any(|address| address.to_canonical() == remote) {
         return Ok(());
     }
+    // All lookups run at the same time. Each may take seconds, and many names may not exist.
+    let by_name = names.iter().filter(|name| !name.starts_with("*.")).map(|name| check_name(name, remote).left_future());
+    let by_address = (!names.is_empty()).then(|| check_reverse(names, remote, resolver()).right_future());
+    let mut lookups: FuturesUnordered<_> = by_name.chain(by_address).collect();
     let mut failures = Vec::new();
-    for name in names.iter().filter(|name| !name.starts_with("*.")) {
-        match host_names::look_up(name).await {
-            Ok(found) => {
-                if found.iter().any(|found| found.to_canonical() == remote) {
-                    return Ok(());
-                }
-                failures.push(format!("{name} has other addresses"));
-            }
-            Err(error) => failures.push(format!("{name}: {error}")),
-        }
-    }
-    if !names.is_empty() {
-        match names_of(remote, resolver()).await {
-            Ok(found) if found.iter().any(|found| names.iter().any(|name| is_named(name, found))) => return Ok(()),
-            Ok(found) => failures.push(format!("{remote} is called {}", found.join(", "))),
-            Err(error) => failures.push(format!("{remote} has no name: {error}")),
-        }
+    while let Some(checked) = lookups.next().await {
+        let Err(failure) = checked else { return Ok(()) };
+        failures.push(failure);
     }
     let because = if failures.is_empty() { String::new() } else { format!(" ({})", failures.join("; ")) };
     Err(format!(
@@ -63,6 +54,22 @@ async fn check_address_by(
          --peer-skip-client-san-verification lets it in all the same",
         certificate.hosts().join(", ")
     ))
+}
+
+async fn check_name(name: &str, remote: IpAddr) -> Result<(), String> {
+    match host_names::look_up(name).await {
+        Ok(found) if found.iter().any(|found| found.to_canonical() == remote) => Ok(()),
+        Ok(_) => Err(format!("{name} has other addresses")),
+        Err(error) => Err(format!("{name}: {error}")),
+    }
+}
+
+async fn check_reverse(names: &[String], remote: IpAddr, resolver: Result<TokioResolver, NetError>) -> Result<(), String> {
+    match names_of(remote, resolver).await {
+        Ok(found) if found.iter().any(|found| names.iter().any(|name| is_named(name, found))) => Ok(()),
+        Ok(found) => Err(format!("{remote} is called {}", found.join(", "))),
+        Err(error) => Err(format!("{remote} has no name: {error}")),
+    }
 }
 
 /// Returns the names that DNS or the hosts file has for an address.
@@ -128,6 +135,15 @@ mod tests {
             let verdict = check_address_by(&certificate(names, addresses), here, || Ok(resolver())).await;
             assert_eq!(verdict.is_ok(), ok, "{names:?} {addresses:?}: {verdict:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn name_without_an_answer_does_not_delay_the_others() {
+        let _unanswered = host_names::tests::hold_lookup("unanswered.test");
+        let certificate = certificate(&["unanswered.test", "localhost"], &[]);
+        let check = check_address_by(&certificate, "127.0.0.1".parse().unwrap(), || Ok(resolver()));
+        // The first lookup ends only after 20 s.
+        tokio::time::timeout(std::time::Duration::from_secs(15), check).await.unwrap().unwrap();
     }
 
     #[tokio::test]

@@ -28,6 +28,10 @@ impl ServerHandle {
         if !self.confirm_leadership().await? {
             return Ok(None);
         }
+        if self.state().migration.read().is_receiving() {
+            // Leases arrive at the end of a live migration. Their clients must not take them for expired.
+            return Err(Unavailable::Timeout);
+        }
         let clock = self.clock();
         let deadline = clock.now() + self.limits().request_timeout;
         let mut ttls = vec![0; ids.len()];

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use quorate_proto::peer as wire;
 
-use crate::core::{config::ServerConfig, peer, peer::AskError, raft::NUMBER_MAX, security::tls::ClientTls};
+use crate::core::{clock, config::ServerConfig, peer, peer::AskError, raft::term_max, security::tls::ClientTls};
 
 /// Timeout of the first query. Source: etcd.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -98,7 +98,7 @@ fn refuse(answer: &wire::ClusterAnswer) -> Option<String> {
         return Some("it does not know its cluster yet".to_owned());
     }
     // This member will store the term, and terms never decrease.
-    (answer.term > NUMBER_MAX).then(|| format!("its term, {}, is impossibly high", answer.term))
+    (answer.term > term_max(clock::unix_millis())).then(|| format!("its term, {}, is impossibly high", answer.term))
 }
 
 fn parse_answer(url: String, answer: wire::ClusterAnswer) -> Answer {
@@ -123,7 +123,8 @@ mod tests {
     #[test]
     fn impossible_term_is_refused() {
         let answer = |term| wire::ClusterAnswer { members: vec![wire::ClusterMember::default()], term, ..Default::default() };
-        assert_eq!(refuse(&answer(NUMBER_MAX)), None);
+        assert_eq!(refuse(&answer(1 << 30)), None);
+        assert!(refuse(&answer(1 << 62)).is_some());
         assert_eq!(refuse(&answer(u64::MAX)).unwrap(), format!("its term, {}, is impossibly high", u64::MAX));
     }
 }

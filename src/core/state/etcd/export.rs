@@ -23,7 +23,7 @@ use super::{
     MEMBERS, MEMBERS_REMOVED, META, Result, SCHEDULED_COMPACTION,
 };
 use crate::core::{
-    raft::Configuration,
+    raft::{AppliedState, Configuration},
     revision::Revision,
     storage::{
         backend::{BackendError, DurableRead, Table, table::meta},
@@ -85,32 +85,55 @@ pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> 
     Ok(())
 }
 
-/// Passes on the rows of a file for a new cluster. Leaves out members, versions and the position in
-/// the log. etcd adds them when it first starts.
+/// Passes on the rows of a file for a new cluster. Replaces the members and the position in the log,
+/// and leaves out versions. etcd adds those when it first starts.
 pub struct ForNewCluster<'a> {
     file: &'a mut dyn Buckets,
+    members: &'a [Member],
     bucket: Vec<u8>,
+    /// Rows that are written at the end of the bucket.
+    rows: Rows,
 }
 
 impl<'a> ForNewCluster<'a> {
-    pub fn new(file: &'a mut dyn Buckets) -> Self {
-        Self { file, bucket: Vec::new() }
+    pub fn new(file: &'a mut dyn Buckets, members: &'a [Member]) -> Self {
+        Self { file, members, bucket: Vec::new(), rows: Rows::new() }
+    }
+
+    /// Completes the current bucket. Must be called after the last one.
+    pub fn end_bucket(&mut self) -> io::Result<()> {
+        std::mem::take(&mut self.rows).iter().try_for_each(|(key, value)| self.file.row(key, value))
     }
 }
 
 impl Buckets for ForNewCluster<'_> {
     fn bucket(&mut self, name: &[u8]) -> io::Result<()> {
+        if *self.bucket < *MEMBERS && name > MEMBERS {
+            // The file has no such bucket.
+            self.bucket(MEMBERS)?;
+        }
+        self.end_bucket()?;
+        if name == MEMBERS {
+            self.rows = self.members.iter().map(|member| (hex(member.id), member_json(member))).collect();
+        } else if name == META {
+            let configuration =
+                Configuration { voters: self.members.iter().map(|member| member.id).collect(), ..Configuration::default() };
+            // The log has one entry for each member.
+            self.rows = position(&AppliedState { index: self.members.len() as u64, term: 1, configuration });
+        }
         name.clone_into(&mut self.bucket);
         self.file.bucket(name)
     }
 
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
-        let is_kept = match &*self.bucket {
-            CLUSTER | MEMBERS | MEMBERS_REMOVED => false,
-            META => [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key),
-            _ => true,
-        };
-        if is_kept { self.file.row(key, value) } else { Ok(()) }
+        match &*self.bucket {
+            META if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) => {
+                self.rows.extend([(key.to_vec(), value.to_vec())])
+            }
+            META | CLUSTER | MEMBERS | MEMBERS_REMOVED => {}
+            _ => self.file.row(key, value)?,
+        }
+        Ok(())
     }
 }
 
@@ -169,13 +192,16 @@ fn lease(key: &[u8], value: &[u8]) -> Option<LeaseRow> {
     })
 }
 
-fn meta(disk: &dyn DurableRead) -> Result<Rows> {
-    let applied = read_applied(disk)?;
-    let mut rows = Rows::from([
+fn position(applied: &AppliedState) -> Rows {
+    Rows::from([
         (b"confState".to_vec(), json(&ConfState::of(&applied.configuration))),
         (b"consistent_index".to_vec(), applied.index.to_be_bytes().to_vec()),
         (b"term".to_vec(), applied.term.to_be_bytes().to_vec()),
-    ]);
+    ])
+}
+
+fn meta(disk: &dyn DurableRead) -> Result<Rows> {
+    let mut rows = position(&read_applied(disk)?);
     let compact = StoredRevisions::read(disk)?.compact;
     if compact >= 0 {
         // Also if the sweep is not finished: the next compaction of etcd deletes what is left.

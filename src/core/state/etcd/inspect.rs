@@ -4,15 +4,16 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use prost::Message;
-use serde_json::Value;
 
 use super::{
     super::mvcc::key_in,
-    EtcdFileError, KEY, LEASE, LeaseRow, MEMBERS, META, Result, damaged,
+    EtcdFileError, KEY, LEASE, LeaseRow, META, Result, damaged,
     import::{compact_revision, parse_record},
 };
 use crate::core::{
+    limits::CLUSTER_VERSION,
     revision::Revision,
+    state::membership::compare_versions,
     storage::bbolt::{Cursor, Database, ReadAt},
 };
 
@@ -65,8 +66,6 @@ pub struct FilePosition {
     /// Index and term of the last entry that the database contains. The term is 0 before etcd 3.5.
     pub index: u64,
     pub term: u64,
-    /// Number of members that vote.
-    pub voters: usize,
 }
 
 /// Returns the position of a database.
@@ -84,12 +83,22 @@ pub fn position_of_file(file: &Database<impl ReadAt>) -> Result<FilePosition> {
         };
         *place = u64::from_be_bytes(value.try_into().map_err(|_| damaged(META, key, "its value is not a number"))?);
     }
-    let Some(mut rows) = file.bucket(MEMBERS)? else { return Ok(position) };
-    while let Some((key, value)) = rows.next()? {
-        let member: Value = serde_json::from_slice(value).map_err(|_| damaged(MEMBERS, key, "its value is not JSON"))?;
-        position.voters += usize::from(member["isLearner"] != true);
-    }
     Ok(position)
+}
+
+/// Checks that the file is not of a newer etcd, whose buckets may have another meaning.
+///
+/// # Errors
+/// [`EtcdFileError::Newer`], or the file is damaged or not etcd's.
+pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
+    let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
+    while let Some((key, value)) = rows.next()? {
+        let version = String::from_utf8_lossy(value);
+        if key == b"storageVersion" && compare_versions(&version, CLUSTER_VERSION).is_none_or(|order| order.is_gt()) {
+            return Err(EtcdFileError::Newer(version.into_owned()));
+        }
+    }
+    Ok(())
 }
 
 /// HashKV of a file.

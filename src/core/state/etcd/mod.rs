@@ -35,10 +35,14 @@ use std::io;
 pub use export::{ForNewCluster, copy, export, member_json};
 pub use import::{compact_revision, import, users};
 pub use inspect::{
-    FileHash, FilePosition, FileStatus, attached_keys, for_each_record, hash_kv_of_file, leases, position_of_file, status_of_file,
+    FileHash, FilePosition, FileStatus, attached_keys, check_version, for_each_record, hash_kv_of_file, leases, position_of_file,
+    status_of_file,
 };
 
-use crate::core::storage::{backend::BackendError, bbolt::BboltError};
+use crate::core::{
+    limits::CLUSTER_VERSION,
+    storage::{backend::BackendError, bbolt::BboltError},
+};
 
 const ALARM: &[u8] = b"alarm";
 const CLUSTER: &[u8] = b"cluster";
@@ -76,6 +80,8 @@ pub enum EtcdFileError {
     File(#[from] BboltError),
     #[error("it has no bucket {0}: it is a bbolt file, but not the database of an etcd 3 member")]
     NoBucket(&'static str),
+    #[error("its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate")]
+    Newer(String),
     #[error("revision {asked} is above the last one, {current}")]
     FutureRevision { asked: i64, current: i64 },
     #[error("revision {asked} is below the compact revision, {compact}")]
