@@ -1,7 +1,10 @@
 //! TLS between clients and members: our commands, curl, etcdctl and openssl.
 
-use super::{Kit, Leaf, has_program, is_installed, quorate, require_program, run, stdout};
-use crate::common::{Cluster, ServerCommand};
+use super::{Kit, Leaf, quorate, require_program, run, stdout};
+use crate::{
+    clients::programs,
+    common::{Cluster, ServerCommand},
+};
 
 #[tokio::test]
 async fn commands_use_tls_from_flags_and_environment() {
@@ -110,42 +113,41 @@ async fn unusable_tls_files_are_argument_errors() {
 }
 
 #[tokio::test]
-async fn curl_and_etcdctl_connect_with_tls() {
+async fn curl_connects_with_tls() {
+    require_program("curl");
     let kit = Kit::new();
     let cluster = kit.serve(&[]).await;
     let endpoint = cluster.members[0].endpoint();
     let (ca, cert, key) = (kit.text("ca.pem"), kit.text("client.pem"), kit.text("client.key"));
-    if has_program("curl") {
-        for version in ["--http1.1", "--http2"] {
-            let mut curl = tokio::process::Command::new("curl");
-            curl.args(["-sS", version, "--cacert", &ca, "--cert", &cert, "--key", &key])
-                .arg(format!("https://{endpoint}/health"));
-            assert_eq!(stdout(&mut curl).await, r#"{"health":"true","reason":""}"#, "{version}");
-        }
-        let mut anonymous = tokio::process::Command::new("curl");
-        anonymous.args(["-sS", "--cacert", &ca]).arg(format!("https://{endpoint}/health"));
-        assert!(!run(&mut anonymous).await.status.success(), "a client without a certificate read /health");
+    for version in ["--http1.1", "--http2"] {
         let mut curl = tokio::process::Command::new("curl");
-        curl.args(["-sS", "--cacert", &ca, "--cert", &cert, "--key", &key]).arg(format!("https://{endpoint}/metrics"));
-        let metrics = stdout(&mut curl).await;
-        for kind in ["certificate", "authority", "revocation list"] {
-            let is_line = |line: &str| {
-                let of_kind =
-                    line.starts_with("quorate_tls_expiry_timestamp_seconds{") && line.contains(&format!("kind=\"{kind}\""));
-                of_kind
-                    && line
-                        .rsplit_once(' ')
-                        .is_some_and(|(_, value)| value.parse::<u64>().is_ok_and(|until| until > 1_700_000_000))
-            };
-            assert!(metrics.lines().any(is_line), "{kind}: {metrics}");
-        }
+        curl.args(["-sS", version, "--cacert", &ca, "--cert", &cert, "--key", &key]).arg(format!("https://{endpoint}/health"));
+        assert_eq!(stdout(&mut curl).await, r#"{"health":"true","reason":""}"#, "{version}");
     }
-    if is_installed("etcdctl") {
-        let files = [format!("--cacert={ca}"), format!("--cert={cert}"), format!("--key={key}")];
-        let mut etcdctl = tokio::process::Command::new("etcdctl");
-        etcdctl.env("ETCDCTL_API", "3").arg(format!("--endpoints={endpoint}")).args(&files).args(["put", "a", "b"]);
-        assert_eq!(stdout(&mut etcdctl).await, "OK\n");
+    let mut anonymous = tokio::process::Command::new("curl");
+    anonymous.args(["-sS", "--cacert", &ca]).arg(format!("https://{endpoint}/health"));
+    assert!(!run(&mut anonymous).await.status.success(), "a client without a certificate read /health");
+    let mut curl = tokio::process::Command::new("curl");
+    curl.args(["-sS", "--cacert", &ca, "--cert", &cert, "--key", &key]).arg(format!("https://{endpoint}/metrics"));
+    let metrics = stdout(&mut curl).await;
+    for kind in ["certificate", "authority", "revocation list"] {
+        let is_line = |line: &str| {
+            let of_kind = line.starts_with("quorate_tls_expiry_timestamp_seconds{") && line.contains(&format!("kind=\"{kind}\""));
+            of_kind
+                && line.rsplit_once(' ').is_some_and(|(_, value)| value.parse::<u64>().is_ok_and(|until| until > 1_700_000_000))
+        };
+        assert!(metrics.lines().any(is_line), "{kind}: {metrics}");
     }
+}
+
+#[tokio::test]
+async fn real_etcdctl_connects_with_tls() {
+    let mut etcdctl = tokio::process::Command::new(programs::etcd().await.join("etcdctl"));
+    let kit = Kit::new();
+    let cluster = kit.serve(&[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    etcdctl.env("ETCDCTL_API", "3").arg(format!("--endpoints={endpoint}")).args(kit.client_flags()).args(["put", "a", "b"]);
+    assert_eq!(stdout(&mut etcdctl).await, "OK\n");
 }
 
 /// Runs `openssl s_client`, which exits after the handshake.

@@ -20,12 +20,7 @@ mod p521;
 mod rotation;
 mod under_load;
 
-use std::{
-    path::{Path, PathBuf},
-    process::Output,
-    sync::Arc,
-    time::Duration,
-};
+use std::{path::PathBuf, process::Output, sync::Arc, time::Duration};
 
 use quorate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
 use tempfile::TempDir;
@@ -157,10 +152,4 @@ fn has_program(program: &str) -> bool {
 
 fn version_argument(program: &str) -> &'static str {
     if program == "openssl" { "version" } else { "--version" }
-}
-
-/// Whether an optional program is installed.
-fn is_installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|dir| Path::new(&dir).join(program).is_file())
 }
