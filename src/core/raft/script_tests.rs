@@ -18,7 +18,9 @@
 //! deliver once           only the messages that wait now
 //! cut 1 2                no messages pass between 1 and the others that are named
 //! heal                   all links work
-//! stall 1, resume 1      the disk of member 1 syncs nothing, and then all that waits
+//! stall 1                the disk of member 1 syncs nothing
+//! pause 1                the process of member 1 is paused; messages to it are queued
+//! resume 1               ends the stall or the pause
 //! flush 1 0              the state of member 1 is durable; 0 entries of its log are kept for followers
 //! join 4                 starts a member with an empty log
 //! restart 1              member 1 loses what was not synced, and starts again
@@ -75,6 +77,8 @@ struct Cluster {
     members: BTreeMap<u64, Member>,
     messages: Vec<(wire::Message, AppliedState)>,
     cut: BTreeSet<(u64, u64)>,
+    /// The paused members, with the messages that are queued for them.
+    paused: BTreeMap<u64, Vec<(wire::Message, AppliedState)>>,
     reads: u64,
     is_quiet: bool,
     out: String,
@@ -150,7 +154,8 @@ impl Cluster {
             }
             "heal" => self.cut.clear(),
             "stall" => self.member(number(1)).is_stalled = true,
-            "resume" => self.member(number(1)).is_stalled = false,
+            "pause" => _ = self.paused.insert(number(1), Vec::new()),
+            "resume" => self.resume(number(1)),
             "flush" => self.flush(number(1), number(2)),
             "restart" => self.restart(number(1)),
             "status" => self.status(),
@@ -175,6 +180,12 @@ impl Cluster {
         member.node.flushed(member.flushed.clone(), keep);
         let (first, last) = member.node.log_span();
         self.note(&format!("log [{first}, {last}]"));
+    }
+
+    fn resume(&mut self, id: u64) {
+        self.member(id).is_stalled = false;
+        let queued = self.paused.remove(&id).unwrap_or_default();
+        self.messages.splice(..0, queued);
     }
 
     fn restart(&mut self, id: u64) {
@@ -302,6 +313,11 @@ impl Cluster {
             let kind = KINDS.into_iter().find(|kind| *kind as i32 == message.r#type).expect("a kind that members send");
             let is_lost = self.cut.contains(&(from, to)) || !self.members.contains_key(&to);
             let about = describe(&message, kind);
+            if !is_lost && let Some(queued) = self.paused.get_mut(&to) {
+                queued.push((message, state));
+                self.note(&format!("{from} -> {to} {about} (queued)"));
+                continue;
+            }
             self.note(&format!("{from} -> {to} {about}{}", if is_lost { " (lost)" } else { "" }));
             if is_lost {
                 match kind {
