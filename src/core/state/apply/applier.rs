@@ -142,7 +142,18 @@ impl Applier {
             EntryKind::Proposal => {
                 let proposal = Proposal::decode(entry.data.clone()).map_err(|error| Fault::Unknown(error, entry.index))?;
                 let mut reads = reads(proposal.id);
+                let before = self.state.store.current_revision();
                 let mut done = self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
+                // A step of a migration adds any number of revisions, without watch events.
+                if !matches!(proposal.command, Command::Migration(_)) {
+                    let added = self.state.store.current_revision() - before;
+                    assert_eq!(
+                        added,
+                        i64::from(done.changes.is_some()),
+                        "a command adds one revision if it changes keys, else none"
+                    );
+                    assert!(done.outcome.is_ok() || added == 0, "a refused command changes no key");
+                }
                 done.id = proposal.id;
                 done
             }

@@ -162,6 +162,7 @@ impl Superseded {
             }
             let version = Version::decode(value).ok_or_else(|| damaged(Table::Index, at))?;
             if !std::mem::take(&mut is_newest) || is_unneeded(revision, version.tombstone, compact) {
+                assert!(revision.main <= compact, "versions above the compact revision are kept");
                 self.index.push(at.into());
                 let records = if version.tombstone { &mut self.tombstones } else { &mut self.records };
                 records.push(revision);

@@ -147,6 +147,7 @@ impl<'a> WriteTxn<'a> {
     pub fn put(&mut self, key: &Bytes, value: &[u8], lease: i64, previous: Option<&Found>) -> Revision {
         self.disk.get_mut().gaps.lock().remove(key);
         let revision = self.next();
+        assert!(previous.is_none_or(|found| !found.version.tombstone), "a deleted key has no previous version");
         let version = match previous {
             Some(found) => Version { create: found.version.create, version: found.version.version + 1, lease, tombstone: false },
             None => Version { create: revision.main, version: 1, lease, tombstone: false },
@@ -202,6 +203,7 @@ impl<'a> WriteTxn<'a> {
         }
         let revision = self.main();
         assert_eq!(self.store.current_revision(), self.before, "one write transaction at a time");
+        assert_eq!(self.changes.len(), self.sub as usize, "each change has one watch event");
         self.store.publish(revision);
         Some(RevisionChanges { revision, changes: self.changes })
     }
