@@ -25,7 +25,7 @@ pub enum Verb {
     Status(NoArgs),
 }
 
-/// Words where none belong.
+/// Arguments of a command that accepts none.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NoArgs {
     /// Nothing

@@ -18,7 +18,7 @@ pub struct Args {
     #[arg(value_name = "REVISION", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Wait until the old revisions are gone from the disk
+    /// Wait until the old revisions are removed from the disk
     #[arg(long)]
     physical: bool,
 }

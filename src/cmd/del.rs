@@ -19,7 +19,7 @@ const CONFIRM_DELAY: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate del [options] <key> [range_end]")]
 pub struct Args {
-    /// Key, and the first key to be left alone
+    /// Key, and the end of the range (exclusive)
     #[arg(value_name = "KEY [RANGE_END]", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -35,7 +35,7 @@ pub struct Args {
     #[arg(long)]
     from_key: bool,
 
-    /// Delete the range from one key to the other without waiting for second thoughts
+    /// Delete a range of keys without the warning and the delay of 2 seconds
     #[arg(long)]
     range: bool,
 }
@@ -46,7 +46,7 @@ impl Args {
         let request = self.request()?;
         if ask {
             note(format_args!(
-                "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to keep them, give --range not to wait",
+                "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to keep them, or use --range to skip the delay",
                 quote(&request.key),
                 quote(&request.range_end)
             ));

@@ -21,7 +21,7 @@ const SESSION_EXPIRED: &str = "elect: session expired";
 /// Pause after a broken stream. Source: etcd's client.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Stand for election, or watch who leads
+/// Campaign in an election, or observe its leader
 ///
 /// With a proposal, waits until it leads, prints the key and the proposal, and leads until a signal. With --listen, prints
 /// each leader's key and proposal, and each new proposal, until a signal.
@@ -32,7 +32,7 @@ pub struct Args {
     #[arg(value_name = "NAME [PROPOSAL]", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Print who leads instead of standing for election
+    /// Print the leader instead of campaigning
     #[arg(short, long)]
     listen: bool,
 }

@@ -19,7 +19,7 @@ pub struct Cli {
     #[arg(short, long, global = true, value_name = "FORMAT", default_value = "simple")]
     write_out: String,
 
-    /// Accepted for etcd's sake: a file that a server uses is refused at once
+    /// Accepted for compatibility with etcd; a file that a server uses is refused without waiting
     #[arg(long, global = true, value_name = "DURATION", default_value = "10s", hide_default_value = true)]
     timeout: String,
 

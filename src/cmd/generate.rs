@@ -26,13 +26,13 @@ pub struct Cli {
 enum What {
     /// Write the completion scripts of all shells
     Completions {
-        /// Directory to write to, made if it is missing
+        /// Directory to write to, created if it is missing
         #[arg(id = "DIR")]
         directory: String,
     },
     /// Write a manual page for each command
     Man {
-        /// Directory to write to, made if it is missing
+        /// Directory to write to, created if it is missing
         #[arg(id = "DIR")]
         directory: String,
     },

@@ -21,7 +21,7 @@ const NEEDS: &str = "get command needs one argument as key and an optional argum
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate get [options] <key> [range_end]")]
 pub struct Args {
-    /// Key, and the first key that is not wanted any more
+    /// Key, and the end of the range (exclusive)
     #[arg(value_name = "KEY [RANGE_END]", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -81,7 +81,7 @@ pub struct Args {
     #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
     max_mod_rev: i64,
 
-    /// Have the answer streamed in pieces
+    /// Stream the response in chunks
     #[arg(long)]
     stream: bool,
 }

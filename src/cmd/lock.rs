@@ -20,25 +20,26 @@ use std::{
 };
 use tokio::process::Command;
 
-const FENCED: &str = "A lock alone does not keep two from writing: a holder that stood still, or was cut off, learns of the end of its lease too
-late. With --fenced every write can be bound to the lock, so that the server refuses it once the lock is lost. The
-environment of the command then has
+const FENCED: &str = "A lock alone does not prevent concurrent writes: a paused or disconnected holder may not know that its lease has expired.
+With --fenced, the command can guard each write, so that the server refuses it once the lock is lost. The command gets
+these environment variables:
 
-  QUORATE_LOCK_REVISION  revision at which the lock's key was created; each holder's is greater than those before
+  QUORATE_LOCK_REVISION  revision at which the lock's key was created; it increases with each new holder
   QUORATE_LOCK_GUARD     a compare that holds as long as the lock is held
 
-and a write is guarded like this:
+Guard a write like this:
 
   quorate lock --fenced jobs -- sh -c 'printf \"%s\\n\\nput state done\\n\\n\\n\" \"$QUORATE_LOCK_GUARD\" | quorate txn | grep -q SUCCESS'
 
-Other stores that the command writes to can do the same with the revision: keep the greatest one seen, and refuse smaller
-ones. When the lock was lost while the command ran, lock --fenced fails, even if the command did not. Without a command
-the compare is printed behind key and value.";
+Other stores can use the revision as a fencing token: they remember the highest revision and refuse lower ones. If the lock
+was lost while the command ran, lock --fenced fails even if the command succeeded. Without a command, the compare is
+printed after the key and value.";
 
 /// Hold a lock while a command runs, or until a signal
 ///
-/// The lock is a key below its name, with a lease that is renewed while it is held. The command finds ETCD_LOCK_KEY and
-/// ETCD_LOCK_REV in its environment, and its exit status becomes that of this one.
+/// The lock is a key with the lock's name as its prefix. Its lease is renewed while the lock is
+/// held. The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Its exit status is
+/// passed on.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]", after_long_help = FENCED)]
 pub struct Args {
@@ -50,7 +51,7 @@ pub struct Args {
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = number)]
     ttl: i64,
 
-    /// Give what guards writes with the lock
+    /// Provide a fencing token and a compare for guarded writes
     #[arg(long, help_heading = extensions::HEADING)]
     fenced: bool,
 }

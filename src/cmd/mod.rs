@@ -245,7 +245,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     if !LOCAL.contains(&first) {
         for name in global::add_environment(&mut line, env::vars_os())? {
-            note(format_args!("Warning: {name} in the environment means nothing to this command"));
+            note(format_args!("Warning: {name} in the environment is not used by this command"));
         }
     }
     let cli: Cli = line.fill(&root)?;

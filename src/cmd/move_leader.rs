@@ -20,7 +20,7 @@ pub struct Args {
     #[arg(value_name = "MEMBER", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }

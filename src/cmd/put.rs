@@ -19,7 +19,7 @@ const NEEDS: &str = "put command needs 1 argument and input from stdin or 2 argu
 
 /// Put a key into the store
 ///
-/// The value is read from standard input when it is not given. A key or value that begins with a dash goes behind --
+/// The value is read from standard input when it is not given. A key or value that begins with a dash must follow --
 /// (put -- -key -value).
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate put [options] <key> <value>")]
@@ -44,7 +44,7 @@ pub struct Args {
     #[arg(long)]
     ignore_lease: bool,
 
-    /// Delete the key after this many seconds, by a new lease that is printed
+    /// Delete the key after this many seconds, using a new lease whose id is printed
     #[arg(long, help_heading = extensions::HEADING, value_name = "SECONDS", value_parser = seconds, conflicts_with_all = ["lease", "ignore_lease"])]
     ttl: Option<i64>,
 }
@@ -91,7 +91,7 @@ impl Args {
     pub fn request(self, read: impl FnOnce() -> io::Result<Vec<u8>>) -> Result<PutRequest, CliError> {
         if self.ttl.is_some() {
             return Err(CliError::bad_args(
-                "put --ttl makes a lease, which is no part of a transaction: grant one before, and give --lease",
+                "put --ttl grants a lease, which a transaction cannot do: grant the lease first, and use --lease",
             ));
         }
         let mut args = self.args.into_iter().map(bytes);

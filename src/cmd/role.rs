@@ -51,7 +51,7 @@ pub enum Verb {
     /// Grant reading or writing of keys to a role
     #[command(override_usage = "quorate role grant-permission <role name> <permission type> <key> [endkey] [options]")]
     GrantPermission {
-        /// Role, then read, write or readwrite, then a key, or the first and the one behind the last
+        /// Role, then read, write or readwrite, then a key, and optionally the end of the range (exclusive)
         #[arg(value_name = "WORD", num_args = 0..)]
         args: Vec<OsString>,
         #[command(flatten)]
@@ -74,7 +74,7 @@ pub struct Reach {
     /// All keys that begin with the key
     #[arg(long)]
     prefix: bool,
-    /// All keys from the key on
+    /// All keys that are greater than or equal to the key
     #[arg(long)]
     from_key: bool,
 }

@@ -98,7 +98,7 @@ fn lost_connection(status: &Status) -> Option<String> {
         if let Some(error) = error.downcast_ref::<h2::Error>() {
             // The first bytes from the server were not HTTP/2.
             let is_other = error.is_go_away() && error.is_library();
-            let other = || format!("{error}: that is no HTTP/2, as when a server with TLS (https://) is called without it");
+            let other = || format!("{error}: the response is not HTTP/2; the server may require TLS (https://)");
             return error.get_io().map(ToString::to_string).or_else(|| is_other.then(other));
         }
         cause = error.source();

@@ -23,39 +23,40 @@ const SHRINK_RUNS: usize = 60;
 
 /// Simulate whole clusters under faults and check what their clients see
 ///
-/// Each seed is one run: members, clients, network, disks and clocks on one thread, in simulated time. A run that finds something
-/// is made smaller and printed with the command that repeats it; the exit code is then 1.
+/// Each seed is one run: members, clients, network, disks and clocks on one thread, in simulated
+/// time. A failing run is minimized and printed with the command that reproduces it. The exit code
+/// is then 1.
 #[derive(Parser, Debug)]
 #[command(name = "sim")]
 pub struct Cli {
-    /// Run this seed alone
+    /// Run only this seed
     #[arg(long, conflicts_with_all = ["seeds", "first_seed"])]
     seed: Option<u64>,
     /// Run this many seeds
     #[arg(long, default_value_t = 100)]
     seeds: u64,
-    /// The first of them
+    /// First seed to run
     #[arg(long, default_value_t = 0)]
     first_seed: u64,
     /// Begin no new run after this many seconds
     #[arg(long, value_name = "SECONDS")]
     time: Option<u64>,
-    /// Runs at a time; by default as many as there are processors
+    /// Number of parallel runs; by default the number of processors
     #[arg(long)]
     jobs: Option<usize>,
-    /// Go on after a run that found something
+    /// Continue after a failing run
     #[arg(long)]
     keep_going: bool,
-    /// Members of each cluster; drawn from the seed if not given
+    /// Members of each cluster; derived from the seed if not given
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=7))]
     members: Option<u64>,
-    /// Seconds of simulated time in which faults happen; drawn from the seed if not given
+    /// Seconds of simulated time in which faults happen; derived from the seed if not given
     #[arg(long)]
     fault_secs: Option<u64>,
-    /// The shape of run that once brought a bug out in etcd
+    /// Scenario to run, such as the conditions of a known etcd bug
     #[arg(long)]
     scenario: Option<Scenario>,
-    /// Kinds of faults that shall not happen
+    /// Kinds of faults to disable
     #[arg(long, value_delimiter = ',', value_name = "KIND")]
     without: Vec<faults::Kind>,
     /// Inject at most this many faults
@@ -156,7 +157,7 @@ impl Cli {
         let hours = totals.simulated_secs / 3600.0;
         output::line(&format!(
             "{} runs, {} with findings; {:.1} simulated hours in {real:.0} s ({:.1} hours a minute); {} calls, {} revisions, {} \
-             watch events, {} faults, {} elections, {} starts, {} snapshots received; {} keys that the second checker gave up",
+             watch events, {} faults, {} elections, {} starts, {} snapshots received; {} keys undecided by the linearizability checker",
             totals.runs,
             bad.len(),
             hours,

@@ -33,7 +33,7 @@ pub enum Verb {
         /// Password of the new user
         #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
         new_user_password: String,
-        /// Add a user without password, known by a certificate alone
+        /// Add a user without password, authenticated only by a certificate
         #[arg(long)]
         no_password: bool,
     },

@@ -175,7 +175,7 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     let third = (0..3).find(|&i| i != leader && i != second).unwrap();
     let alone = [cluster.members[third].endpoint()];
     let (table, stderr) = expect_success(&alone, &["member", "list", "--detail", "-w", "table", "--command-timeout=1s"]).await;
-    assert!(stderr.contains("no quorum stands behind this list"), "{stderr}");
+    assert!(stderr.contains("this list is not confirmed by a quorum"), "{stderr}");
     assert!(table.contains("no answer in time"), "{table}");
     assert_eq!(table.matches("unhealthy").count(), 3, "{table}");
 }

@@ -331,7 +331,7 @@ async fn force_new_cluster_keeps_ids_and_log() {
         assert_eq!(clients.kv.range(range).await.unwrap().into_inner().kvs.len(), 1);
         put(&mut clients, "after", format!("start {start}")).await;
         let log = fs::read_to_string(&server.log).unwrap();
-        assert_eq!(log.contains("took all other members out of the configuration"), start == 0, "{log}");
+        assert_eq!(log.contains("removed all other members from the configuration"), start == 0, "{log}");
     }
 
     // The old leader starts again, learns of its removal and exits. The single member continues.
@@ -359,7 +359,7 @@ async fn unfinished_recovery_is_not_served() {
     let mut server = Server::start(&logs.path().join("log"), &flags);
     let status = wait_for(TIMEOUT, "the server exits", async || server.child.try_wait().unwrap()).await;
     let text = fs::read_to_string(&server.log).unwrap();
-    assert!(status.code() == Some(1) && text.contains("half made") && text.contains("Run it again"), "{text}");
+    assert!(status.code() == Some(1) && text.contains("is incomplete") && text.contains("Run it again"), "{text}");
 }
 
 /// Whether a stage is reached, judged by the new data directory and its log directory.
@@ -435,7 +435,7 @@ async fn interrupted_recovery_can_be_repeated() {
         if killed && !to.join("identity").exists() {
             interrupted.push(stage);
             let refused = quorate(&["recover", "plan", path(&to), "--wal-dir", path(&log)]);
-            assert!(expect_stdout(&refused, 1).contains("half made"), "{stage}: {refused:?}");
+            assert!(expect_stdout(&refused, 1).contains("is incomplete"), "{stage}: {refused:?}");
         }
         let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
         assert_eq!(made["revision"].as_i64(), Some(revision + 1_000_000_000), "{stage}: {made}");

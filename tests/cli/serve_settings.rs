@@ -288,7 +288,7 @@ fn invalid_settings_name_their_flag() {
         (&["--feature-gates=Nope=true"], "--feature-gates: there is no feature gate \"Nope\""),
         (&["--initial-cluster=default"], "--initial-cluster must have the form"),
         (&["--discovery-token=t"], "--discovery-token needs --discovery-endpoints too"),
-        (&["--discovery-srv=a.example", "--initial-cluster=a=http://h:1"], "both say who the members are"),
+        (&["--discovery-srv=a.example", "--initial-cluster=a=http://h:1"], "both define the initial members"),
         (&[LAST_ERROR], LAST_ERROR_TEXT),
         (&["--log-outputs=/nonexistent/dir/log"], "can't open the log file /nonexistent/dir/log"),
         (&["--enable-log-rotation"], "--enable-log-rotation needs exactly one file in --log-outputs"),

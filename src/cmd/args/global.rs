@@ -35,15 +35,15 @@ pub struct Global {
     #[arg(long)]
     pub hex: bool,
 
-    /// Say on stderr what the client does
+    /// Log the client's actions to stderr
     #[arg(long)]
     pub debug: bool,
 
-    /// Time to establish a connection within
+    /// Timeout for establishing a connection
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
     pub dial_timeout: Duration,
 
-    /// Time in which a command must be answered, dialing included
+    /// Timeout for a command, including the time to connect
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration)]
     pub command_timeout: Duration,
 
@@ -59,7 +59,7 @@ pub struct Global {
     #[arg(long, value_name = "BYTES", default_value = "0", value_parser = flag_int)]
     pub max_request_bytes: i64,
 
-    /// Largest response to take, in bytes; 0 means 2 GiB
+    /// Largest response to accept, in bytes; 0 means 2 GiB
     #[arg(long, value_name = "BYTES", default_value = "0", value_parser = flag_int)]
     pub max_recv_bytes: i64,
 
@@ -126,7 +126,7 @@ impl Global {
         usize::try_from(self.max_request_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(REQUEST_BYTES_MAX)
     }
 
-    /// Largest response to take, in bytes.
+    /// Largest response to accept, in bytes.
     pub fn response_bytes_max(&self) -> usize {
         usize::try_from(self.max_recv_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(RESPONSE_BYTES_MAX)
     }
@@ -210,7 +210,7 @@ pub fn add_environment(line: &mut Line, variables: impl Iterator<Item = (OsStrin
         if !definitions.iter().any(|arg| arg.get_long() == Some(flag.as_str())) || rest.chars().any(|c| c.is_ascii_lowercase()) {
             unknown.push(name.into_owned());
         } else if line.has(&flag) {
-            return Err(CliError::new(Kind::General, format!("{name} in the environment and --{flag} both say something"))
+            return Err(CliError::new(Kind::General, format!("{name} in the environment and --{flag} are both set"))
                 .hint(format!("Leave out --{flag} or unset {name}")));
         } else if !value.is_empty() {
             line.flags.push((flag, value));

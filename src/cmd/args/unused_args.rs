@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-/// Words that a command has no use for. etcdctl lets them pass for most commands, so they are taken and not shown.
+/// Extra arguments. etcdctl ignores them for most commands, so they are accepted and hidden.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct UnusedArgs {
     /// Not used

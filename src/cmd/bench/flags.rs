@@ -27,7 +27,7 @@ const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 /// limit.
 const SIZE_BYTES_MAX: usize = 64 << 20;
 
-/// What every operation takes.
+/// Flags of every benchmark.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Shared {
     /// Servers to send to; connections are spread over them in turn
@@ -36,7 +36,7 @@ pub struct Shared {
     /// Connections to open; client N uses connection N modulo this
     #[arg(long, visible_alias = "conns", global = true, default_value_t = 1)]
     pub connections: usize,
-    /// Clients, each with one request under way
+    /// Clients, each with one request in flight
     #[arg(long, global = true, default_value_t = 1)]
     pub clients: usize,
     /// Requests to send, by default 10000 (watch: 1000) unless --duration is given
@@ -45,20 +45,19 @@ pub struct Shared {
     /// Send for this long, such as 10s or 1m30s
     #[arg(long, global = true, value_parser = parse_duration)]
     pub duration: Option<Duration>,
-    /// Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as
-    /// it answers
+    /// Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers
     #[arg(long, global = true, default_value_t = 0.0)]
     pub rate: f64,
-    /// Give up on a request after this long
+    /// Timeout for a request
     #[arg(long, global = true, value_parser = parse_duration, default_value = "10s")]
     pub timeout: Duration,
-    /// Give up on a connection after this long
+    /// Timeout for establishing a connection
     #[arg(long, global = true, value_parser = parse_duration, default_value = "5s")]
     pub dial_timeout: Duration,
-    /// Trust these authorities for servers with TLS, instead of the system's
+    /// CA bundle that verifies the servers' certificates, instead of the system's CAs
     #[arg(long, global = true, value_name = "FILE")]
     pub cacert: Option<PathBuf>,
-    /// Show servers this certificate
+    /// Certificate file that identifies this client
     #[arg(long, global = true, value_name = "FILE", requires = "tls_key")]
     pub cert: Option<PathBuf>,
     /// Use this key for the certificate
@@ -70,7 +69,7 @@ pub struct Shared {
     /// Report as text or as one JSON object
     #[arg(short, long, global = true, value_enum, default_value = "text")]
     pub output: Output,
-    /// Draw keys and values from this seed
+    /// Seed for random keys and values
     #[arg(long, global = true, default_value_t = 1)]
     pub seed: u64,
     /// Also measure the processor time of these server processes on this machine
@@ -85,7 +84,7 @@ pub struct Shared {
     /// Rounds on each side of a comparison
     #[arg(long, global = true, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub rounds: u32,
-    /// Wait this long between rounds, so that what one server still does in the background does not slow the other
+    /// Pause between rounds, so that background work of one server does not slow the other
     #[arg(long, global = true, value_parser = parse_duration, default_value = "1s")]
     pub pause: Duration,
 }
@@ -97,7 +96,7 @@ pub enum Output {
     Json,
 }
 
-/// The sizes of what is put.
+/// Sizes of keys and values.
 #[derive(clap::Args, Clone, Debug)]
 pub struct SizeArgs {
     /// Size of each key in bytes
@@ -111,10 +110,10 @@ pub struct SizeArgs {
 /// Which keys are used.
 #[derive(clap::Args, Clone, Debug)]
 pub struct KeyArgs {
-    /// Different keys to choose from
+    /// Number of distinct keys
     #[arg(long, default_value_t = 1)]
     pub key_space_size: u64,
-    /// Take the keys in their order, not at random
+    /// Use the keys in sequence, not at random
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
     pub sequential_keys: bool,
 }

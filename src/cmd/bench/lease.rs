@@ -26,7 +26,7 @@ pub struct LeaseArgs {
     /// Grant a new lease in each request instead
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
     grant: bool,
-    /// Seconds until a lease ends of itself
+    /// Time to live of each lease, in seconds
     #[arg(long, default_value_t = 100)]
     ttl: i64,
 }

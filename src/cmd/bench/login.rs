@@ -17,7 +17,7 @@ use super::{
 
 const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
 
-/// Log in again and again
+/// Log in repeatedly
 #[derive(clap::Args, Clone, Debug)]
 pub struct LoginArgs {
     /// User to log in as, with or without the password: name[:password]
@@ -39,7 +39,7 @@ impl LoginArgs {
             let mut caller = pool.caller(connection, AUTHENTICATE, load);
             let answer: AuthenticateResponse = caller.call_for(request.clone()).await.context("cannot log in")?;
             if answer.token.is_empty() {
-                bail!("the server gives no token");
+                bail!("the server returned no token");
             }
         }
         measure("login", pool, load, Logins { request }).await

@@ -53,8 +53,8 @@ use super::error::{CliError, Kind};
 
 /// Measure a server: throughput, latency, processor time
 ///
-/// Works against Quorate and etcd. Latencies are of whole requests, as their client sees them; with --rate they count
-/// from the moment at which a request was due, so that a pause of the server is not hidden.
+/// Works against Quorate and etcd. Latency is measured at the client. With --rate it counts from
+/// the scheduled time of a request, so that it includes pauses of the server.
 #[derive(Parser, Clone, Debug)]
 #[command(name = "bench", subcommand_required = true, arg_required_else_help = true)]
 pub struct Cli {

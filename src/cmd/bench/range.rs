@@ -17,7 +17,7 @@ use super::{
 pub struct RangeArgs {
     /// First key of the range; without it, each request gets a key of the key space
     key: Option<String>,
-    /// End of the range, itself not in it; without it, the range is the one key
+    /// End of the range (exclusive); without it, only KEY is read
     end: Option<String>,
     /// Read linearizable (l) or serializable (s)
     #[arg(long, value_enum, default_value = "l")]
@@ -41,9 +41,9 @@ pub struct RangeArgs {
 /// Whether a read must see every write that was acknowledged before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Consistency {
-    /// Linearizable: it must
+    /// Linearizable: a read sees all acknowledged writes
     L,
-    /// Serializable: the member answers from what it has
+    /// Serializable: the member answers from its local data, which may be stale
     S,
 }
 

@@ -390,7 +390,7 @@ async fn out_of_range_numbers_name_their_flag() {
         ("txn --txn-ops=2", "--txn-ops 2 must lie between 1 and --key-space-size 1"),
         ("put --key-size=100000000", "--key-size and --val-size must not be above 67108864"),
         ("load --duration=1s", "load puts a number of keys: give --total, not --duration alone"),
-        ("watch --val-size=7", "--val-size 7 has no room for the time of a put: give 8 or more"),
+        ("watch --val-size=7", "--val-size 7 is too small for the timestamp of a put: give 8 or more"),
     ] {
         assert_eq!(bench(address, words).await.unwrap_err().to_string(), text);
     }

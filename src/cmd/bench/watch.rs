@@ -35,7 +35,7 @@ use super::{
 /// Size of the timestamp at the start of each value, in nanoseconds since the start of the run.
 const STAMP_BYTES: usize = 8;
 
-/// Put to watched keys and count the events that come back
+/// Put to watched keys and count the received events
 #[derive(clap::Args, Clone, Debug)]
 pub struct WatchArgs {
     /// Watch streams, spread over the connections
@@ -44,13 +44,13 @@ pub struct WatchArgs {
     /// Watchers on each stream
     #[arg(long, visible_alias = "watch-per-stream", default_value_t = 100)]
     watchers_per_stream: usize,
-    /// Different keys to watch
+    /// Number of distinct keys to watch
     #[arg(long, visible_alias = "watched-key-total", default_value_t = 1)]
     watched_keys: u64,
-    /// Puts to the watched keys; --total or --duration say it as well
+    /// Number of puts to the watched keys; an alternative to --total or --duration
     #[arg(long, visible_alias = "put-total")]
     puts: Option<u64>,
-    /// Puts a second; --rate says it as well
+    /// Puts per second; an alternative to --rate
     #[arg(long)]
     put_rate: Option<f64>,
     /// Size of each key in bytes
@@ -85,7 +85,7 @@ impl WatchArgs {
         check("--streams", self.streams, STREAMS_MAX)?;
         check("--watchers-per-stream", self.watchers_per_stream, WATCHERS_PER_STREAM_MAX)?;
         if self.val_size < STAMP_BYTES {
-            bail!("--val-size {} has no room for the time of a put: give {STAMP_BYTES} or more", self.val_size);
+            bail!("--val-size {} is too small for the timestamp of a put: give {STAMP_BYTES} or more", self.val_size);
         }
         let creation = RefCell::new(Tally::default());
         let begun = Instant::now();

@@ -106,7 +106,7 @@ pub enum Failure {
     #[error("not a gRPC answer: {0}")]
     Protocol(String),
     /// An event that a put must have caused has not arrived.
-    #[error("the event of a put has not come")]
+    #[error("the event of a put was not received")]
     Missing,
     /// The connection is lost, so every later request on it fails too.
     #[error("connection to {endpoint} lost: {reason}")]

@@ -17,13 +17,13 @@ use crate::core::{
 
 const SECS_PER_DAY: i64 = 24 * 3600;
 
-/// Explain what is wrong with certificate, key, authorities and revocation list, and when they expire
+/// Check a certificate, key, CA bundle and revocation list, and show when they expire
 ///
-/// Every fault is told, not just the first that a handshake would meet. Exits with 0 when the files can be used, with 1 when they cannot.
-/// What is only unwise, or fails soon, is a warning and leaves it at 0.
+/// Reports all problems that it finds. The exit code is 0 if the files can be used, and 1
+/// otherwise. Warnings, such as a certificate that expires soon, do not change the exit code.
 #[derive(clap::Args, Debug)]
 pub struct Args {
-    /// Certificate, followed by those between it and the authority
+    /// Certificate, followed by its intermediate certificates
     #[arg(long, value_name = "FILE")]
     cert: Option<PathBuf>,
 
@@ -31,7 +31,7 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
 
-    /// Authorities that the other side trusts
+    /// CA bundle that must verify the certificate
     #[arg(long, visible_alias = "cacert", value_name = "FILE")]
     ca: Option<PathBuf>,
 
@@ -39,7 +39,7 @@ pub struct Args {
     #[arg(long, value_name = "FILE")]
     crl: Option<PathBuf>,
 
-    /// Names and addresses, or URLs, by which the server is called, separated by commas
+    /// Host names, IP addresses or URLs of the server, separated by commas
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     host: Vec<String>,
 
@@ -47,12 +47,12 @@ pub struct Args {
     #[arg(long = "for", value_name = "ROLE", value_enum, default_value = "server")]
     role: Role,
 
-    /// Form of the output
+    /// Output format
     #[arg(short, long, value_name = "FORMAT", value_enum, default_value = "simple")]
     write_out: Format,
 }
 
-/// Who shows the certificate.
+/// The role of the certificate's owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Role {
     Server,

@@ -24,7 +24,7 @@ enum Verb {
     Check(check::Args),
 }
 
-/// Form of the output.
+/// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
     Simple,

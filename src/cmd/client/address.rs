@@ -54,7 +54,7 @@ pub fn address(endpoint: &str, by_default: bool) -> Result<String, CliError> {
     };
     let host = host.strip_suffix('/').unwrap_or(host);
     if host.is_empty() || host.contains(['/', ' ', '@']) {
-        let error = CliError::new(Kind::General, format!("endpoint {endpoint:?} is no address"));
+        let error = CliError::new(Kind::General, format!("endpoint {endpoint:?} is not a valid address"));
         return Err(error.hint("Write host:port, http://host:port, https://host:port, unix:///path or unixs:///path"));
     }
     Ok(format!("{scheme}://{host}"))

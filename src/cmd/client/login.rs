@@ -63,7 +63,7 @@ impl Login {
         if global.auth_jwt_token.is_empty() {
             return Ok(Self { user, token: Arc::default() });
         }
-        let token = global.auth_jwt_token.parse().map_err(|_| CliError::bad_args("--auth-jwt-token is no token"))?;
+        let token = global.auth_jwt_token.parse().map_err(|_| CliError::bad_args("--auth-jwt-token is not a valid token"))?;
         Ok(Self { user: None, token: Arc::new(RwLock::new(Some(token))) })
     }
 

@@ -7,9 +7,9 @@ use super::{
 use crate::core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response};
 
-/// Delete a token and what has registered under it
+/// Delete a token and its member registrations
 ///
-/// A cluster that has begun no longer needs its token; members that still wait for others give up.
+/// A running cluster no longer needs its token. Members that still wait for other members stop with an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery delete <token> [options]")]
 pub struct Args {

@@ -15,7 +15,7 @@ use super::{
 use crate::core::startup::discovery::registry;
 use std::ffi::OsString;
 
-/// Make, inspect and delete tokens by which the members of a new cluster find each other
+/// Create, inspect and delete tokens by which the members of a new cluster find each other
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Verb {
     New(new::Args),

@@ -16,7 +16,7 @@ use quorate_proto::etcdserverpb::{
     request_op,
 };
 
-/// Make a token for a new cluster and print it
+/// Create a token for a new cluster and print it
 ///
 /// Prints the token, then the flags with which each of the cluster's members is started.
 #[derive(Clone, Debug, clap::Args)]
@@ -57,7 +57,7 @@ impl Args {
         let rpc = session.client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().txn(request).await);
         if !rpc.await?.succeeded {
             return Err(CliError::new(Kind::General, format!("the discovery token {token} is in use already"))
-                .hint(format!("Look at it with quorate discovery show {token}, or leave out --token to get a new one")));
+                .hint(format!("Inspect it with quorate discovery show {token}, or leave out --token to get a new one")));
         }
         output::line(&format!("{token}\n--discovery-token={token} --discovery-endpoints={}", context.global.endpoints.join(",")))
     }

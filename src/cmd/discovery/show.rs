@@ -14,7 +14,7 @@ use quorate_proto::etcdserverpb::RangeRequest;
 
 /// Show the size of a token's cluster and the members that have registered
 ///
-/// A line for each member: its id, its name, its peer URLs, and whether there was still room for it.
+/// Prints one line per member: id, name, peer URLs, and whether it registered before the cluster was full.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery show <token> [options]")]
 pub struct Args {

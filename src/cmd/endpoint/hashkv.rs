@@ -15,7 +15,7 @@ use quorate_proto::etcdserverpb::HashKvRequest;
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint hashkv [options]")]
 pub struct Args {
-    /// Newest revision to hash, 0 for the present one
+    /// Newest revision to hash, 0 for the current revision
     #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
     rev: i64,
 

@@ -32,7 +32,7 @@ pub struct Args {
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Renew once and end
+    /// Renew once and exit
     #[arg(long)]
     once: bool,
 }

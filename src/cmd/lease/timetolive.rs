@@ -10,7 +10,7 @@ use crate::cmd::{
 use quorate_proto::etcdserverpb::LeaseTimeToLiveRequest;
 use std::ffi::OsString;
 
-/// Print how long a lease has still to live
+/// Print the remaining time to live of a lease
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease timetolive <leaseID> [options]")]
 pub struct Args {

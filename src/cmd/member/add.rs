@@ -46,7 +46,7 @@ pub struct Args {
     #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
     timeout: Duration,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }

@@ -87,7 +87,7 @@ pub fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliErr
             let learners = view.members.iter().filter(|member| member.is_learner);
             let learners: Vec<String> =
                 learners.map(|member| format!("{:x} at {}", member.id, member.peer_urls.join(","))).collect();
-            cli.hint(format!("Promote or remove the learner that is there first: {}", learners.join("; ")))
+            cli.hint(format!("Promote or remove the existing learner first: {}", learners.join("; ")))
         }
         _ => cli,
     }

@@ -100,7 +100,7 @@ pub async fn first_status(collector: &mut StatusCollector) -> Result<ClusterStat
             let timed_out = matches!(error, RpcError::Deadline { .. });
             let cli = CliError::from(error);
             Err(if timed_out && collector.client().last_error().is_none() {
-                cli.hint("A member answers, but no quorum stands behind it: see member list --detail")
+                cli.hint("A member answers, but it has no quorum: see member list --detail")
             } else {
                 cli
             })

@@ -25,7 +25,7 @@ pub struct Args {
     #[arg(long, value_name = "LEVEL", default_value = "l")]
     consistency: String,
 
-    /// Ask each member how it is: role, health, how far behind, version, size
+    /// Show the status of each member: role, health, lag, version, size
     #[arg(long, help_heading = extensions::HEADING)]
     detail: bool,
 
@@ -59,7 +59,7 @@ async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
     let cluster = match collector.fetch(linearizable).await {
         Err(error) if linearizable => match collector.fetch(false).await {
             Ok(cluster) => {
-                note(format_args!("no quorum stands behind this list: {error}"));
+                note(format_args!("this list is not confirmed by a quorum: {error}"));
                 cluster
             }
             Err(_) => return Err(error.into()),

@@ -95,7 +95,7 @@ pub enum Refusal {
     #[error("removing {who} would lose the quorum: now {before}; then {after}")]
     QuorumLost { who: String, before: Tally, after: Tally },
     /// A cluster needs at least one voter.
-    #[error("{who} is the only voting member: a cluster cannot do without")]
+    #[error("{who} is the only voting member: a cluster needs at least one")]
     LastVoter { who: String },
     /// Two members with the same name could not be distinguished in `--initial-cluster`.
     #[error("the name {name} belongs to member {id:x} at {peer_urls}")]

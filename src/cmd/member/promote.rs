@@ -19,7 +19,7 @@ pub struct Args {
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }
@@ -50,7 +50,7 @@ async fn describe(context: &Context, id: u64) -> Result<(), CliError> {
     let state = match (view.problem(member), view.lag(member)) {
         (Some(problem), _) => problem,
         (None, Some(lag)) => format!("{lag} entries behind the leader"),
-        (None, None) => "how far behind is not known".to_owned(),
+        (None, None) => "lag unknown".to_owned(),
     };
     let text = format!("promote {}, {state}: {}", member.title(), describe::change(before, after));
     output.print(Reply::Plan(&[PlanStep {

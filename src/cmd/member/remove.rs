@@ -27,9 +27,9 @@ use std::{ffi::OsString, time::Duration};
 /// have sixteen digits without leading zeros.
 const ID_DIGITS_MIN: usize = 12;
 
-const GUIDED: &str = "The quorum before and after is shown first; where the rest would have none, nothing is done. Leadership is \
-                      moved away before the leader is removed. A member that is gone already is a success. A name does as well as \
-                      an id.";
+const GUIDED: &str = "Shows the quorum before and after the removal. A removal that would lose the quorum is refused. Leadership is \
+                      moved away before the leader is removed. The command succeeds if the member was already removed. \
+                      The member can be given by name or by id.";
 
 /// Remove a member from the cluster
 #[derive(Clone, Debug, clap::Args)]
@@ -39,15 +39,15 @@ pub struct Args {
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 
-    /// Remove it even if the rest has no quorum then, and can decide nothing until members come back
+    /// Remove the member even if the cluster loses its quorum until other members return
     #[arg(long, help_heading = extensions::HEADING)]
     even_if_quorum_is_lost: bool,
 
-    /// Time to try again while the cluster is not well
+    /// Time limit for retries while the cluster is unhealthy
     #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
     timeout: Duration,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }
@@ -81,7 +81,7 @@ fn target(view: &View, who: &str) -> Result<u64, CliError> {
         Found::Several => Err(super::ambiguous_name(view, who)),
         Found::Missing => match u64::from_str_radix(who, 16) {
             Ok(id) if who.len() >= ID_DIGITS_MIN => {
-                note(format_args!("no member has the id {who}: it is gone already"));
+                note(format_args!("no member has the id {who}: it was already removed"));
                 Ok(id)
             }
             _ => Err(CliError::new(Kind::General, format!("no member has the id or name {who}"))),

@@ -42,7 +42,7 @@ pub struct Args {
     #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
     timeout: Duration,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }
@@ -71,7 +71,7 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
         Found::Missing => {
             let goal =
                 resume_replacement(view, old, new, was_removed).map_err(|refusal| failures::explain_refusal(view, &refusal))?;
-            let why = if was_removed { "was removed" } else { "is taken to be removed already, since the new one is there" };
+            let why = if was_removed { "was removed" } else { "is assumed to be removed already, because the new member exists" };
             note(format_args!("no member has the id or name {old}: it {why}"));
             return Ok(goal);
         }

@@ -23,7 +23,7 @@ pub struct Args {
     #[arg(long, value_name = "LIST", default_value = "", hide_default_value = true)]
     peer_urls: String,
 
-    /// Print the steps without doing them
+    /// Print the steps without running them
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
 }

@@ -16,14 +16,14 @@ use crate::core::{
     offline::recovery::{DataPaths, Rebuild, rebuild},
 };
 
-/// Write a new data directory for a new cluster from a survivor's
+/// Create the data directory of a new cluster from that of a surviving member
 ///
-/// The survivor's directory stays as it is. The new one is begun anew if an earlier run was interrupted, and left alone if it is made
-/// already. A new cluster of several members can be made at once: run this on each of them with a copy of the same survivor and the same
-/// --initial-cluster.
+/// The source directory is not changed. After an interrupted run, the new directory is written
+/// again. A complete directory is kept. For a cluster of several members, run this command for each
+/// member, with a copy of the same source and the same --initial-cluster.
 #[derive(clap::Args, Debug)]
 pub struct Args {
-    /// Data directory to recover from, that of a member that does not run
+    /// Data directory to recover from; its member must be stopped
     #[arg(long, value_name = "DIR")]
     from: PathBuf,
     /// Directory of its raft log, if that is not in the data directory
@@ -38,16 +38,17 @@ pub struct Args {
     /// Set the name of the member that the directory is for
     #[arg(long, default_value = "default")]
     name: String,
-    /// Tell the other members to reach this one at these URLs
+    /// Advertise these URLs to the other members
     #[arg(long, value_name = "URLS", default_value = "http://localhost:2380")]
     initial_advertise_peer_urls: String,
-    /// Name the members of the new cluster as a list of NAME=URL; by default this one alone
+    /// Name the members of the new cluster as a list of NAME=URL; by default only this member
     #[arg(long, value_name = "LIST")]
     initial_cluster: Option<String>,
-    /// Tell this cluster from others by this text; by default one made from the old cluster's id and the end of its log
+    /// Set a token that distinguishes this cluster from others; by default derived from the old
+    /// cluster's id and the end of its log
     #[arg(long, value_name = "TEXT")]
     initial_cluster_token: Option<String>,
-    /// Move the revision on by so much, so that it is ahead of any that the old cluster had; 0 leaves it
+    /// Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the revision
     #[arg(long, value_name = "COUNT", default_value_t = 1_000_000_000, value_parser = clap::value_parser!(i64).range(0..))]
     bump_revision: i64,
     /// Mark all history as compacted, so that clients with an old revision get an error
@@ -61,7 +62,7 @@ pub struct Args {
         action = ArgAction::Set
     )]
     mark_compacted: bool,
-    /// Check everything and say what would be written
+    /// Check everything and print what would be written
     #[arg(long)]
     dry_run: bool,
     /// Set the output format

@@ -56,7 +56,7 @@ enum Verb {
     Apply(apply::Args),
 }
 
-/// Form of the output.
+/// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
     Simple,

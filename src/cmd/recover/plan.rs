@@ -6,17 +6,18 @@ use std::{path::PathBuf, process::ExitCode};
 use super::{super::error::CliError, Format, failure, json, print, text};
 use crate::core::offline::{recovery, recovery::DataPaths};
 
-/// Look at the surviving data directories and say how to recover
+/// Inspect the surviving data directories and print a recovery plan
 ///
-/// Each directory is locked and read; nothing in it is changed. The best one is that whose log ends with the highest term, and of those
-/// with the same term the longest: raft would have elected it. Exit code 0 if the quorum is lost and one directory is whole, 3 if it is
-/// not lost, 1 if nothing can be recovered from.
+/// Each directory is locked and read; it is not changed. The plan chooses the log that ends with
+/// the highest term. If the terms are equal, it chooses the longest log. The exit code is 0 if the
+/// quorum is lost and a directory is usable. It is 3 if the quorum is not lost, and 1 if no
+/// directory is usable.
 #[derive(clap::Args, Debug)]
 pub struct Args {
-    /// Data directories of members that do not run, or copies of them
+    /// Data directories of stopped members, or copies of them
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Where the raft logs are if they have directories of their own; as many as data directories, in the same order
+    /// Directories of the raft logs, if they are separate; one per data directory, in the same order
     #[arg(long, value_name = "DIR")]
     wal_dir: Vec<PathBuf>,
     /// Set the output format

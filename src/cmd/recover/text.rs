@@ -11,7 +11,7 @@ use crate::core::{
 pub fn plan(plan: &Plan) -> String {
     let mut text = String::new();
     for (at, found) in plan.found.iter().enumerate() {
-        let best = if plan.best == Some(at) { "  <- holds the most" } else { "" };
+        let best = if plan.best == Some(at) { "  <- has the newest data" } else { "" };
         text += &format!("{}{best}\n", found.place.data_dir.display());
         match &found.facts {
             Ok(facts) => text += &facts_of(facts),
@@ -20,7 +20,7 @@ pub fn plan(plan: &Plan) -> String {
         text += "\n";
     }
     let (Some(quorum), Some(best)) = (&plan.quorum, plan.best) else {
-        return text + "None of these directories can be recovered from. Look for others, or for a backup.\n";
+        return text + "None of these directories can be used for recovery. Look for others, or for a backup.\n";
     };
     text += &quorum_line(quorum);
     let facts = plan.found[best].facts.as_ref().expect("the best is whole");
@@ -28,12 +28,12 @@ pub fn plan(plan: &Plan) -> String {
         return text + &not_lost(facts, quorum);
     }
     text += &note_on_longer_log(plan, best);
-    text += "The quorum is lost: these members cannot decide anything. If the others are gone for good, recover from the directory that \
-             holds the most:\n\n";
+    text += "The quorum is lost: these members cannot commit writes. If the others are permanently lost, recover from the directory that \
+             has the newest data:\n\n";
     text += &format!("  {}\n\n", apply_command(&plan.found[best].place, facts));
     let (place, token) = (recovered_place(&plan.found[best].place), plan.token.clone().unwrap_or_default());
     let (name, urls) = name_and_urls(facts);
-    text += "It leaves that directory as it is. Then start the new member, with its other flags as they were (addresses to listen on, \
+    text += "That directory is not changed. Then start the new member, with its other flags unchanged (addresses to listen on, \
              TLS and so on):\n\n";
     text += &format!("  {}\n\n", serve_command(&place, &name, &urls, &list_of(&name, &urls), &token));
     text + &rejoin()
@@ -60,7 +60,7 @@ pub fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> String {
     if dry_run {
         return text + "\nNothing was written.\n";
     }
-    text += "\nStart it, with its other flags as they were (addresses to listen on, TLS and so on):\n\n";
+    text += "\nStart it, with its other flags unchanged (addresses to listen on, TLS and so on):\n\n";
     text += &format!("  {}\n\n", serve_made(wanted, rebuilt));
     if wanted.initial_cluster.len() > 1 {
         return text
@@ -75,7 +75,7 @@ fn rejoin() -> String {
      quorate member add NAME --peer-urls=URLS\n  \
      quorate serve --name NAME --data-dir EMPTY --initial-advertise-peer-urls URLS --initial-cluster LIST \
      --initial-cluster-state existing\n\n\
-     `member add` prints the LIST. Keep the old directories until all is well.\n"
+     `member add` prints the LIST. Keep the old directories until the new cluster works.\n"
         .into()
 }
 
@@ -94,7 +94,7 @@ fn facts_of(facts: &Facts) -> String {
     text += &format!("  state: applied index {}, revision {}", facts.applied_index, facts.revision_on_disk);
     text += &match facts.revision {
         Some(revision) => format!("; with the log: revision {revision}, {} leases\n", facts.leases),
-        None => "; the log is too long to be tried here\n".to_owned(),
+        None => "; the log is too long to be replayed here\n".to_owned(),
     };
     for (kind, member) in &facts.alarms {
         text += &format!("  alarm {kind:?} of member {member:x}\n");
@@ -129,7 +129,7 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
         .filter(|member| quorum.voters.contains(&member.id) && !quorum.surviving.contains(&member.id))
         .collect();
     if !dead.is_empty() {
-        text += "Then remove the members that are gone for good, and add new ones:\n\n";
+        text += "Then remove the members that are permanently lost, and add new ones:\n\n";
         dead.iter().for_each(|member| text += &format!("  quorate member remove {:x}    # {}\n", member.id, member.name));
     }
     text
@@ -142,7 +142,7 @@ fn note_on_longer_log(plan: &Plan, best: usize) -> String {
     let longer = (0..plan.found.len()).filter_map(of).find(|other| other.last.index > chosen.last.index);
     longer.map_or_else(String::new, |other| {
         format!(
-            "The log of member {:x} is longer, but ends in the older term {}: what it has more cannot have been \
+            "The log of member {:x} is longer, but ends in the older term {}: its extra entries cannot have been \
              acknowledged, since term {} began without it.\n",
             other.identity.member_id, other.last.term, chosen.last.term
         )

@@ -59,7 +59,7 @@ pub enum ConfigError {
     NotPositive(&'static str),
     #[error("--{0} must not be empty")]
     Empty(&'static str),
-    #[error("--{flag}={value} is too large; the most is {max}")]
+    #[error("--{flag}={value} is too large; the maximum is {max}")]
     TooLarge { flag: &'static str, value: i128, max: i128 },
     #[error("--{flag}={value} must not be negative")]
     Negative { flag: &'static str, value: i128 },
@@ -67,7 +67,7 @@ pub enum ConfigError {
         "--election-timeout={election} must be at least {HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval={heartbeat}"
     )]
     ElectionTooShort { election: i128, heartbeat: i128 },
-    #[error("--election-timeout={election} is too long; the most is {ELECTION_MILLIS_MAX} (milliseconds)")]
+    #[error("--election-timeout={election} is too long; the maximum is {ELECTION_MILLIS_MAX} (milliseconds)")]
     ElectionTooLong { election: i128 },
     #[error("--advertise-client-urls is needed when --listen-client-urls is set")]
     AdvertiseMissing,
@@ -83,8 +83,8 @@ pub enum ConfigError {
     Users(#[from] UserFlagError),
     #[error(transparent)]
     Tls(#[from] TlsFlagError),
-    #[error("--auto-compaction-retention=\"{value}\" is neither a number nor{} 0 or more", .or)]
-    Retention { value: String, or: &'static str },
+    #[error("--auto-compaction-retention=\"{value}\" must be {expected}, and not negative")]
+    Retention { value: String, expected: &'static str },
     #[error("--feature-gates: \"{part}\" must have the form NAME=true or NAME=false")]
     Gate { part: String },
     #[error("--feature-gates: there is no feature gate \"{name}\"")]
@@ -277,7 +277,7 @@ fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(),
         }
     }
     if settings.list("log-outputs").iter().any(|output| output == JOURNAL) {
-        warnings.push(format!("--log-outputs={JOURNAL} writes to stderr, which systemd takes to the journal"));
+        warnings.push(format!("--log-outputs={JOURNAL} writes to stderr, which systemd forwards to the journal"));
     }
     if settings.bool("enable-log-rotation") && compresses(&settings.text("log-rotation-config-json")) {
         warnings.push("--log-rotation-config-json: compress has no effect: compressing logs is not built yet".into());
@@ -394,10 +394,10 @@ fn auto_compaction(settings: &Settings) -> Result<Option<AutoCompaction>, Config
     let text = settings.text("auto-compaction-retention");
     let number = text.parse::<i64>().ok().filter(|number| *number >= 0);
     let retention = if settings.text("auto-compaction-mode") == "revision" {
-        let refused = || ConfigError::Retention { value: text.clone(), or: " anything else that counts revisions, of" };
+        let refused = || ConfigError::Retention { value: text.clone(), expected: "a number of revisions" };
         AutoCompaction::Revision(number.ok_or_else(refused)?)
     } else {
-        let refused = || ConfigError::Retention { value: text.clone(), or: " a duration of" };
+        let refused = || ConfigError::Retention { value: text.clone(), expected: "a number of hours or a duration" };
         let nanos = match number {
             Some(hours) => hours.checked_mul(3600 * 1_000_000_000).ok_or_else(refused)?,
             None => parse_nanos(&text).ok().filter(|nanos| *nanos >= 0).ok_or_else(refused)?,
@@ -525,7 +525,7 @@ mod tests {
             assert_eq!(plan_of(&[flag]).unwrap().warnings, [format!("{name} has no effect: {why}")]);
         }
         let journal = plan_of(&["--log-outputs=systemd/journal"]).unwrap().warnings;
-        assert_eq!(journal, ["--log-outputs=systemd/journal writes to stderr, which systemd takes to the journal"]);
+        assert_eq!(journal, ["--log-outputs=systemd/journal writes to stderr, which systemd forwards to the journal"]);
         let compress = plan_of(&["--enable-log-rotation", r#"--log-rotation-config-json={"compress":true}"#]).unwrap().warnings;
         assert_eq!(compress.len(), 1, "{compress:?}");
     }
@@ -538,7 +538,7 @@ mod tests {
         );
         assert_eq!(
             refusal(&["--election-timeout=50001"]),
-            "--election-timeout=50001 is too long; the most is 50000 (milliseconds)"
+            "--election-timeout=50001 is too long; the maximum is 50000 (milliseconds)"
         );
         assert_eq!(refusal(&["--heartbeat-interval=0"]), "--heartbeat-interval must be greater than 0");
         assert!(plan_of(&["--heartbeat-interval=10", "--election-timeout=50"]).is_ok());

@@ -21,7 +21,7 @@ use crate::core::{
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum DiscoveryFlagError {
-    #[error("--{first} and --{second} both say who the members are; give one of them")]
+    #[error("--{first} and --{second} both define the initial members; give one of them")]
     TwoWays { first: &'static str, second: &'static str },
     #[error("--{given} needs --{missing} too")]
     Incomplete { given: &'static str, missing: &'static str },
@@ -147,7 +147,7 @@ mod tests {
         let service = ["--discovery-endpoints=h:1", "--discovery-token=t"];
         assert_eq!(
             refusal(&[cluster, srv]),
-            "--initial-cluster and --discovery-srv both say who the members are; give one of them"
+            "--initial-cluster and --discovery-srv both define the initial members; give one of them"
         );
         assert!(refusal(&[cluster, service[0], service[1]]).contains("--initial-cluster and --discovery-endpoints"));
         assert!(refusal(&[srv, service[0], service[1]]).contains("--discovery-srv and --discovery-endpoints"));

@@ -28,7 +28,7 @@ pub fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
     let failed = |why: String| ConfigError::File { path: path.to_owned(), why };
     let length = std::fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
     if length > FILE_BYTES_MAX {
-        return Err(failed(format!("it has {length} bytes, and a configuration file at most {FILE_BYTES_MAX}")));
+        return Err(failed(format!("it has {length} bytes, and the limit is {FILE_BYTES_MAX}")));
     }
     let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
     parse(&text).map_err(|problem| match problem {
@@ -115,7 +115,7 @@ fn warn_of_unknown(node: &Yaml, path: &mut Vec<String>, warnings: &mut Vec<Strin
     let Some(mapping) = node.as_mapping() else { return };
     for (key, value) in mapping {
         let Some(key) = key.as_str() else {
-            warnings.push("a key of the configuration file that is not a text is ignored".to_owned());
+            warnings.push("a key of the configuration file that is not a string is ignored".to_owned());
             continue;
         };
         path.push(key.to_ascii_lowercase());

@@ -57,7 +57,7 @@ const MEMBER: &[Flag] = &[
         "listen-client-http-urls",
         Kind::Urls,
         "",
-        "Listen on these URLs for clients' HTTP alone; --listen-client-urls then serves gRPC alone",
+        "Listen on these URLs for HTTP clients; --listen-client-urls then serves only gRPC",
     ),
     Flag::new("max-snapshots", Kind::UINT, "5", "Limit the snapshot files kept (deprecated)").no_effect(LOG_CUTS_ITSELF),
     Flag::new("max-wals", Kind::UINT, "5", "Limit the log files kept").no_effect(LOG_CUTS_ITSELF),
@@ -85,16 +85,16 @@ const MEMBER: &[Flag] = &[
     Flag::new("grpc-keepalive-min-time", Kind::Duration, "5s", "Set the shortest time that a client should leave between pings")
         .no_effect("clients may ping as often as they like"),
     Flag::new("grpc-keepalive-interval", Kind::Duration, "2h0m0s", "Ping a client after this time of silence; 0 means never"),
-    Flag::new("grpc-keepalive-timeout", Kind::Duration, "20s", "Close a connection when a ping is unanswered for so long"),
+    Flag::new("grpc-keepalive-timeout", Kind::Duration, "20s", "Close a connection when a ping is not answered within this time"),
     Flag::new("socket-reuse-port", Kind::Bool, "false", "Set SO_REUSEPORT on listeners").at(&["socket-options", "reuse-port"]),
     Flag::new("socket-reuse-address", Kind::Bool, "false", "Set SO_REUSEADDR on listeners")
         .at(&["socket-options", "reuse-address"])
         .no_effect("listeners always set SO_REUSEADDR"),
     Flag::new("enable-grpc-gateway", Kind::Bool, "true", "Serve the JSON API under /v3/"),
-    Flag::new("raft-read-timeout", Kind::Duration, "5s", "Limit the wait for bytes of another member")
+    Flag::new("raft-read-timeout", Kind::Duration, "5s", "Set the read timeout of peer connections")
         .not_in_file()
         .no_effect(LINKS_WATCH_THEMSELVES),
-    Flag::new("raft-write-timeout", Kind::Duration, "5s", "Limit the wait for another member to take bytes")
+    Flag::new("raft-write-timeout", Kind::Duration, "5s", "Set the write timeout of peer connections")
         .not_in_file()
         .no_effect(LINKS_WATCH_THEMSELVES),
     Flag::new("feature-gates", Kind::Text, "", "Turn features on or off, as a list of NAME=true or NAME=false"),
@@ -103,17 +103,12 @@ const MEMBER: &[Flag] = &[
 ];
 
 const CLUSTERING: &[Flag] = &[
-    Flag::new(
-        "initial-advertise-peer-urls",
-        Kind::Urls,
-        "http://localhost:2380",
-        "Tell the other members to reach this one at these URLs",
-    ),
+    Flag::new("initial-advertise-peer-urls", Kind::Urls, "http://localhost:2380", "Advertise these URLs to the other members"),
     Flag::new(
         "initial-cluster",
         Kind::Text,
         "default=http://localhost:2380",
-        "Name the members of the new cluster as a list of NAME=URL; by default this one alone",
+        "Name the members of the new cluster as a list of NAME=URL; by default only this member",
     ),
     Flag::new("initial-cluster-state", Kind::Choice(&["new", "existing"]), "new", "Begin a new cluster or join an existing one"),
     Flag::new(
@@ -122,7 +117,7 @@ const CLUSTERING: &[Flag] = &[
         "etcd-cluster",
         "Set a token that distinguishes this cluster from others with the same members",
     ),
-    Flag::new("advertise-client-urls", Kind::Urls, "http://localhost:2379", "Tell clients to reach this member at these URLs"),
+    Flag::new("advertise-client-urls", Kind::Urls, "http://localhost:2379", "Advertise these URLs to clients"),
     Flag::new("discovery-token", Kind::Text, "", "Find the members in a discovery service by this token")
         .at(&["discovery-config", "token"]),
     Flag::new("discovery-endpoints", Kind::List, "", "Find the members at these discovery endpoints")
@@ -135,7 +130,7 @@ const CLUSTERING: &[Flag] = &[
         .at(&["discovery-config", "keepalive-time"]),
     Flag::new("discovery-keepalive-timeout", Kind::Duration, "6s", "Limit the wait for the discovery service's ping")
         .at(&["discovery-config", "keepalive-timeout"]),
-    Flag::new("discovery-insecure-transport", Kind::Bool, "true", "Talk to the discovery service without TLS").at(&[
+    Flag::new("discovery-insecure-transport", Kind::Bool, "true", "Connect to the discovery service without TLS").at(&[
         "discovery-config",
         "secure",
         "insecure-transport",
@@ -220,7 +215,7 @@ const SECURITY: &[Flag] = &[
         .at(&["client-transport-security", "allowed-hostname"]),
     Flag::new("trusted-ca-file", Kind::Text, "", "Trust this authority for clients' certificates")
         .at(&["client-transport-security", "trusted-ca-file"]),
-    Flag::new("auto-tls", Kind::Bool, "false", "Serve clients by TLS with a certificate made at the start")
+    Flag::new("auto-tls", Kind::Bool, "false", "Serve clients over TLS with a self-signed certificate")
         .at(&["client-transport-security", "auto-tls"]),
     Flag::new("peer-cert-file", Kind::Text, "", "Present this certificate to other members")
         .at(&["peer-transport-security", "cert-file"]),
@@ -233,7 +228,7 @@ const SECURITY: &[Flag] = &[
         .at(&["peer-transport-security", "client-cert-auth"]),
     Flag::new("peer-trusted-ca-file", Kind::Text, "", "Trust this authority for members' certificates")
         .at(&["peer-transport-security", "trusted-ca-file"]),
-    Flag::new("peer-auto-tls", Kind::Bool, "false", "Serve members by TLS with a certificate made at the start")
+    Flag::new("peer-auto-tls", Kind::Bool, "false", "Serve members over TLS with a self-signed certificate")
         .at(&["peer-transport-security", "auto-tls"]),
     Flag::new("peer-cert-allowed-cn", Kind::List, "", "Allow only these common names in members' certificates")
         .at(&["peer-transport-security", "allowed-cn"]),
@@ -242,7 +237,7 @@ const SECURITY: &[Flag] = &[
     Flag::new("peer-skip-client-san-verification", Kind::Bool, "false", "Skip the check of names in members' certificates")
         .at(&["peer-transport-security", "skip-client-san-verification"]),
     Flag::new("peer-crl-file", Kind::Text, "", "Refuse the members' certificates that this list revokes").not_in_file(),
-    Flag::new("self-signed-cert-validity", Kind::UINT, "1", "Set the years that a certificate made at the start is valid"),
+    Flag::new("self-signed-cert-validity", Kind::UINT, "1", "Set the years that a self-signed certificate is valid"),
     Flag::new("cipher-suites", Kind::List, "", "Allow only these TLS cipher suites"),
     Flag::new("cors", Kind::List, "*", "Allow scripts of these web origins; empty or * means all"),
     Flag::new("host-whitelist", Kind::List, "*", "Allow plain HTTP requests for these host names; empty or * means all"),
@@ -276,7 +271,7 @@ const MONITORING: &[Flag] = &[
         "Choose how much is measured; extensive adds gRPC latencies",
     ),
     Flag::new("listen-metrics-urls", Kind::Urls, "", "Listen on these URLs too for /metrics, /health, /livez and /readyz"),
-    Flag::new("logger", Kind::Choice(&["zap"]), "zap", "Choose the logger; there is one, and this is its name in etcd"),
+    Flag::new("logger", Kind::Choice(&["zap"]), "zap", "Choose the logger; accepted for compatibility with etcd"),
     Flag::new("log-outputs", Kind::List, "default", "Write logs to default (stderr), stderr, stdout or files, also to several"),
     Flag::new(
         "log-level",
@@ -324,13 +319,13 @@ const BEHAVIOUR: &[Flag] = &[
         "Limit the revisions that one step of a compaction removes; 0 means 1000",
     )
     .no_effect(COMPACTS_IN_STEPS),
-    Flag::new("compaction-sleep-interval", Kind::Duration, "0s", "Rest between two steps of a compaction; 0 means 10ms")
+    Flag::new("compaction-sleep-interval", Kind::Duration, "0s", "Pause between two steps of a compaction; 0 means 10ms")
         .no_effect(COMPACTS_IN_STEPS),
     Flag::new(
         "watch-progress-notify-interval",
         Kind::Duration,
         "0s",
-        "Tell idle watchers of progress this often; 0 means 10m, the least is 100ms",
+        "Notify idle watchers of progress this often; 0 means 10m, the minimum is 100ms",
     ),
     Flag::new(
         "bootstrap-defrag-threshold-megabytes",

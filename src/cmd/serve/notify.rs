@@ -18,7 +18,7 @@ use std::{
 pub fn notify_ready() {
     let Some(socket) = env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(error) = send(&socket, b"READY=1\n") {
-        tracing::warn!(%error, ?socket, "systemd could not be told that the server is ready");
+        tracing::warn!(%error, ?socket, "systemd could not be notified that the server is ready");
     }
 }
 

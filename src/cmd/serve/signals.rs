@@ -36,7 +36,7 @@ pub fn watch(stop: Stop) -> io::Result<()> {
             tracing::info!(signal = name, "stopping on a signal");
             stop.stop();
             let (kind, name) = next().await;
-            tracing::warn!(signal = name, "a second signal: ending at once");
+            tracing::warn!(signal = name, "received a second signal; exiting immediately");
             #[expect(clippy::exit, reason = "who asks twice wants no tidy end")]
             std::process::exit(SIGNAL_EXIT_BASE + kind.as_raw_value());
         });

@@ -20,11 +20,11 @@ const GENERATED_PEER: [&str; 2] = ["fixtures", "peer"];
 pub enum TlsFlagError {
     #[error("--{given} needs --{missing} too")]
     Incomplete { given: String, missing: String },
-    #[error("--{prefix}client-cert-auth needs --{prefix}trusted-ca-file: without it, it is not said whose certificates count")]
+    #[error("--{prefix}client-cert-auth needs --{prefix}trusted-ca-file to verify client certificates")]
     NoAuthority { prefix: &'static str },
     #[error(
-        "--peer-auto-tls makes a certificate that no authority has signed, and --peer-client-cert-auth, --peer-trusted-ca-file and \
-         --peer-crl-file ask for such ones; leave either out"
+        "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
+         --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
     )]
     AutoAndAuthority,
     #[error("--{prefix}cert-allowed-cn and --{prefix}cert-allowed-hostname exclude each other; leave one out")]
@@ -165,7 +165,7 @@ fn auto(
         return Ok(None);
     }
     if tls.identity.is_some() {
-        warnings.push(format!("--{flag} has no effect: there is a certificate"));
+        warnings.push(format!("--{flag} has no effect: a certificate is configured"));
         return Ok(None);
     }
     let years = settings.number("self-signed-cert-validity");
@@ -238,7 +238,7 @@ fn protocols(settings: &Settings, warnings: &mut Vec<String>) -> Result<Protocol
         cipher_suites: settings.list("cipher-suites"),
     };
     for suite in protocols.check()? {
-        warnings.push(format!("--cipher-suites: {suite} is not sound, and left out"));
+        warnings.push(format!("--cipher-suites: {suite} is insecure and is ignored"));
     }
     Ok(protocols)
 }
@@ -296,10 +296,7 @@ mod tests {
             (&[HTTPS[0], HTTPS[1], "--cert-file=c"][..], "--cert-file needs --key-file too"),
             (&[PEER[0], PEER[1], PEER[2], "--peer-key-file=k"], "--peer-key-file needs --peer-cert-file too"),
             (&[HTTPS[0], HTTPS[1], "--auto-tls", "--client-cert-auth"], "--client-cert-auth needs --trusted-ca-file"),
-            (
-                &["--peer-auto-tls", "--peer-trusted-ca-file=c"],
-                "--peer-auto-tls makes a certificate that no authority has signed",
-            ),
+            (&["--peer-auto-tls", "--peer-trusted-ca-file=c"], "--peer-auto-tls creates a self-signed certificate"),
             (&[PEER[0], PEER[1], PEER[2], "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"),
             (
                 &[HTTPS[0], HTTPS[1], "--client-cert-allowed-cn=a", "--client-cert-allowed-hostname=b"],

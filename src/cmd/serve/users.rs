@@ -18,13 +18,15 @@ const JWT_TTL: Duration = Duration::from_secs(300);
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum UserFlagError {
-    #[error("--auth-token={0:?} is none of simple and jwt,OPTION=VALUE,...")]
+    #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
     Kind(String),
-    #[error("--auth-token: {0:?} is no OPTION=VALUE; the options are sign-method, pub-key, priv-key and ttl, each once")]
+    #[error(
+        "--auth-token: {0:?} must have the form OPTION=VALUE; the options are sign-method, pub-key, priv-key and ttl, each once"
+    )]
     Option(String),
     #[error("--auth-token: jwt needs {0}")]
     Missing(&'static str),
-    #[error("--auth-token: ttl={0} is no duration such as 10m above 0")]
+    #[error("--auth-token: ttl={0} must be a positive duration, such as 10m")]
     Ttl(String),
 }
 
@@ -35,7 +37,7 @@ pub fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<Au
     let bcrypt_cost = if BCRYPT_COSTS.contains(&cost) {
         u32::try_from(cost).expect("between 4 and 31")
     } else {
-        warnings.push(format!("--bcrypt-cost={cost} is not between 4 and 31; it is {} then", default.bcrypt_cost));
+        warnings.push(format!("--bcrypt-cost={cost} is not between 4 and 31; using {}", default.bcrypt_cost));
         default.bcrypt_cost
     };
     Ok(AuthConfig {

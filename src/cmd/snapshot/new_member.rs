@@ -21,7 +21,7 @@ pub struct NewMember {
     #[arg(long, value_name = "NAME", default_value = "default")]
     name: String,
 
-    /// Tell the other members to reach this one at these URLs
+    /// Advertise these URLs to the other members
     #[arg(long, value_name = "URLS", default_value = "http://localhost:2380")]
     initial_advertise_peer_urls: String,
 
@@ -29,7 +29,7 @@ pub struct NewMember {
     #[arg(long, value_name = "LIST", default_value = "default=http://localhost:2380")]
     initial_cluster: String,
 
-    /// Tell this cluster from others by this text
+    /// Set a token that distinguishes this cluster from others
     #[arg(long, value_name = "TEXT", default_value = "etcd-cluster")]
     initial_cluster_token: String,
 }

@@ -54,7 +54,7 @@ pub struct Target {
     #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
     wal_dir: OsString,
 
-    /// Raise the revision by so much; needs --mark-compacted
+    /// Raise the revision by this amount; needs --mark-compacted
     #[arg(long, alias = "revision-bump", value_name = "COUNT", default_value = "0", value_parser = number)]
     bump_revision: i64,
 

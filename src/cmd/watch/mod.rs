@@ -25,13 +25,13 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 
 /// Watch a key or a range of keys
 ///
-/// With a command behind --, that command is run for every event; ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
-/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment say what happened. ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END
-/// stand in for the arguments.
+/// A command after -- is run for every event. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment describe the event. ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END
+/// can replace the arguments.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")]
 pub struct Args {
-    /// Key, the first key that is not wanted any more, and a command behind --
+    /// Key, the end of the range (exclusive), and a command after --
     #[arg(value_name = "KEY [RANGE_END] [-- COMMAND]", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -58,7 +58,7 @@ pub struct Options {
     #[arg(long)]
     prev_kv: bool,
 
-    /// Have the server tell from time to time how far the watch has come
+    /// Request periodic progress notifications from the server
     #[arg(long)]
     progress_notify: bool,
 }

@@ -122,7 +122,7 @@ impl ClusterService {
                     Ok(PromoteVerdict::MemberNotLearner) => return Err(Refusal::MemberNotLearner.into()),
                     Ok(PromoteVerdict::NotEnoughStarted) => return Err(Refusal::NotEnoughStarted.into()),
                     Ok(PromoteVerdict::NotLeader) => {}
-                    Err(error) => tracing::debug!(%error, "the leader gave no verdict on a promotion; asking again"),
+                    Err(error) => tracing::debug!(%error, "the leader did not answer a promotion request; asking again"),
                 }
             }
             self.server.clock().sleep(PROMOTE_PAUSE).await;

@@ -248,7 +248,7 @@ const fn migration_text(refusal: MigrationRefusal) -> &'static str {
         MigrationRefusal::SameCluster => "quorate: the cluster to copy from is this one",
         MigrationRefusal::Finished => "quorate: the migration to this cluster is complete",
         MigrationRefusal::TakenOver => "quorate: another `quorate migrate live` has taken over",
-        MigrationRefusal::WrongPosition => "quorate: the records do not follow on those that this cluster has received",
+        MigrationRefusal::WrongPosition => "quorate: the records do not continue those that this cluster has received",
         MigrationRefusal::Gaps => "quorate: a part of the history is missing that the other cluster has compacted",
         MigrationRefusal::Malformed => "quorate: malformed step of a migration",
     }

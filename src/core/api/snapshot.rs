@@ -81,7 +81,7 @@ pub async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
         }
     };
     background::spawn_background("snapshot", sending)
-        .map_err(|error| Status::resource_exhausted(format!("quorate: no thread to send a snapshot: {error}")))?;
+        .map_err(|error| Status::resource_exhausted(format!("quorate: cannot start a thread to send a snapshot: {error}")))?;
     // The error comes after the messages, because their queue may be full.
     let end = stream::once(failed).filter_map(|failed| failed.ok().map(Err));
     Ok(Box::pin(ReceiverStream::new(stream).map(Ok).chain(end)))
@@ -164,7 +164,7 @@ impl Blobs {
                 Err(_) => self.source.may_stay_open().map_err(io::Error::other)?,
             }
             if now() >= deadline {
-                let text = format!("the snapshot was given up: the client read nothing for {STALL_TIMEOUT:?}");
+                let text = format!("the snapshot was aborted: the client read nothing for {STALL_TIMEOUT:?}");
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
         }

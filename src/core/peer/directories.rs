@@ -53,10 +53,10 @@ pub struct DirectoryMismatch {
 fn describe(about: &[u64]) -> String {
     let members: Vec<String> = about.iter().filter(|id| **id != CLUSTER).map(|id| format!("{id:x}")).collect();
     if members.is_empty() {
-        return "its data is of another cluster that was made with the same flags".into();
+        return "its data belongs to another cluster that was created with the same flags".into();
     }
     format!(
-        "it knows other data directories of the members {}: one of these lost its data, or the cluster was made anew with the same flags",
+        "it knows other data directories of the members {}: one of these lost its data, or the cluster was recreated with the same flags",
         members.join(", ")
     )
 }

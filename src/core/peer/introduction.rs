@@ -72,7 +72,7 @@ pub fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));
     let refuse = |reason| Err(Mismatch { from: from.unwrap_or_default(), cluster_id: cluster_id.unwrap_or_default(), reason });
     let (Some(their_cluster), Some(caller), Some(called)) = (cluster_id, from, to) else {
-        return refuse(format!("the call does not say which member of which cluster calls whom ({CLUSTER_ID}, {FROM}, {TO})"));
+        return refuse(format!("the call lacks the id of its cluster, sender or receiver ({CLUSTER_ID}, {FROM}, {TO})"));
     };
     if their_cluster != ids.cluster_id {
         return refuse(format!("cluster id mismatch: the call is for {their_cluster:x}, this is {:x}", ids.cluster_id));
@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(reason(introduced(0xc2, 0xa, 0xb)), "cluster id mismatch: the call is for c2, this is c1");
         assert_eq!(reason(introduced(0xc1, 0xa, 0xd)), "member id mismatch: the call is for d, this is b");
         assert_eq!(reason(introduced(0xc1, 0xb, 0xb)), "the caller has the id of this member, b");
-        assert!(reason(MetadataMap::new()).contains("does not say"));
+        assert!(reason(MetadataMap::new()).contains("lacks the id"));
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
         if buffer.filled().len() > before {
             this.idle_timer.reset();
         } else if read.is_pending() && this.idle_timer.poll_expired(context).is_ready() {
-            return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "nothing arrives any more")));
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped sending data")));
         }
         read
     }

@@ -133,7 +133,7 @@ impl Peer {
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
     pub fn attach_return_path(&self, stream: Route) -> Outgoing {
         if self.connectivity.link_up(stream, Side::Peer) {
-            info!(peer = %format_args!("{:x}", self.id), "connected to a peer, over connections that it made");
+            info!(peer = %format_args!("{:x}", self.id), "connected to a peer over inbound connections");
         }
         self.queue(stream).attach_return()
     }
@@ -141,7 +141,7 @@ impl Peer {
     /// Called when the return stream has ended.
     pub fn return_path_lost(&self, stream: Route) {
         if self.connectivity.link_down(stream, Side::Peer) {
-            info!(peer = %format_args!("{:x}", self.id), ?stream, "lost the connections that a peer made");
+            info!(peer = %format_args!("{:x}", self.id), ?stream, "lost the inbound connections from a peer");
         }
     }
 
@@ -259,7 +259,7 @@ fn on_failed(peer: &Peer, stream: Route, error: &DialError) {
     if error.is_refusal() && peer.warnings.is_due("refused") {
         warn!(peer = %format_args!("{:x}", peer.id), %error, "a peer refused the connection or has an unexpected identity");
     } else if matches!(error, DialError::Tls { .. }) && peer.warnings.is_due("tls") {
-        warn!(peer = %format_args!("{:x}", peer.id), %error, "TLS keeps this member and a peer apart");
+        warn!(peer = %format_args!("{:x}", peer.id), %error, "TLS handshake with a peer failed");
     } else if peer.connectivity.first_failure() {
         info!(peer = %format_args!("{:x}", peer.id), %error, "cannot reach a peer yet; trying again until it answers");
     } else {

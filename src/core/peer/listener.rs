@@ -89,7 +89,7 @@ pub async fn serve(
     match tokio::time::timeout(STOP_TIMEOUT, serving).await {
         Ok(ended) => ended.map_err(io::Error::other),
         Err(_) => {
-            debug!("some peers kept their connections open past the end");
+            debug!("some peers kept their connections open during shutdown");
             Ok(())
         }
     }
@@ -179,10 +179,10 @@ impl Peer for Listener {
                 answer: Some(wire::snapshot_answer::Answer::Result(wire::SnapshotResult { applied_index })),
             });
             if let Err(status) = &answer {
-                warn!(peer = %format_args!("{from:x}"), reason = status.message(), "did not take a snapshot from a peer");
+                warn!(peer = %format_args!("{from:x}"), reason = status.message(), "failed to receive a snapshot from a peer");
             }
             if answers.send(answer).await.is_err() {
-                debug!(peer = %format_args!("{from:x}"), "a peer does not wait for what became of its snapshot");
+                debug!(peer = %format_args!("{from:x}"), "a peer disconnected before it got the result of its snapshot transfer");
             }
         });
         Ok(Response::new(ReceiverStream::new(answered)))
@@ -234,7 +234,7 @@ impl Peer for Listener {
                 // member does not act on it now, because a caller could claim any id. It detects
                 // the disagreement itself when it connects back.
                 Err(CompareError::DirectoryMismatch(disagreement)) => {
-                    debug!(peer = %format_args!("{from:x}"), %disagreement, "met by a member with another data directory");
+                    debug!(peer = %format_args!("{from:x}"), %disagreement, "a connecting peer reports different data directory ids");
                 }
                 Err(error @ CompareError::NotSaved(_)) => return Err(Status::unavailable(error.to_string())),
             }
@@ -366,6 +366,6 @@ fn removed_status(inbound: &dyn Inbound) -> Status {
 /// Completes when the member stops, or when the sender of the signal is dropped.
 async fn stopped(mut stopping: watch::Receiver<bool>) {
     if stopping.wait_for(|stopping| *stopping).await.is_err() {
-        debug!("the end of serving was not announced");
+        debug!("shutdown was not announced");
     }
 }

@@ -126,10 +126,10 @@ impl Outbox {
                 info!(
                     peer,
                     ?urls,
-                    "a member is reached at other URLs than the cluster knows; 'quorate member update' changes them"
+                    "a member's peer URLs differ from those in the member list; 'quorate member update' changes them"
                 );
             } else {
-                info!(peer, ?urls, "called by a member that is not known here yet");
+                info!(peer, ?urls, "connection from a member that is not in the local member list yet");
             }
             known.callers.insert(member, urls);
             self.link_to(&known);
@@ -178,7 +178,7 @@ impl Outbox {
         let peer = Arc::clone(&links.peer);
         let report = Report::new(Arc::clone(&self.inbound), peer.id);
         if peer.is_sending_snapshot.swap(true, Ordering::AcqRel) {
-            debug!(peer = %format_args!("{:x}", peer.id), "a snapshot is already on its way");
+            debug!(peer = %format_args!("{:x}", peer.id), "a snapshot transfer is already in progress");
             return report.end(false);
         }
         let task = send::send(peer, Arc::clone(&self.source), message, report);
@@ -199,13 +199,13 @@ impl Transport for Outbox {
         let peers = self.peers.load();
         for message in messages {
             let Some(links) = peers.get(&message.to) else {
-                debug!(to = %format_args!("{:x}", message.to), "dropped a message to a member that is no peer");
+                debug!(to = %format_args!("{:x}", message.to), "dropped a message to an unknown peer");
                 continue;
             };
             match route(message.r#type) {
                 Route::Replicate | Route::Control => links.peer.push(message),
                 Route::Snapshot => self.send_snapshot(links, message),
-                Route::Local => warn!(r#type = message.r#type, "dropped a message that is not for others"),
+                Route::Local => warn!(r#type = message.r#type, "dropped a local message that must not be sent to peers"),
             }
         }
         for links in peers.values() {

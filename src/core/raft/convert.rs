@@ -38,7 +38,7 @@ pub(super) enum InvalidMessage {
     Entries { kind: i32, entries: usize },
     #[error("entry {index} of term {term} is out of order or of an unknown kind")]
     Entry { index: u64, term: u64 },
-    #[error("a snapshot message without a usable snapshot, or a snapshot where none belongs")]
+    #[error("a snapshot message without a usable snapshot, or a snapshot in another kind of message")]
     Snapshot,
     #[error("a context of {0} bytes, limit {CONTEXT_BYTES_MAX}")]
     Context(usize),

@@ -147,7 +147,7 @@ pub enum LogFault {
 }
 
 /// What an operator can do about an unusable log.
-const REMEDY: &str = "restore this member's data directory from a backup, or remove the member and add it anew";
+const REMEDY: &str = "restore this member's data directory from a backup, or remove the member and add it again";
 
 /// Stores the Raft log. Reads and writes may come from different threads; writes come from one
 /// thread at a time.

@@ -109,7 +109,7 @@ impl Stamp {
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     if !found.is_file() || found.len() > FILE_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a file of sensible size"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file, or is too large"));
     }
     fs::read(path)
 }

@@ -66,7 +66,7 @@ pub async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Res
                     }
                     break None;
                 }
-                Ok(_) if comparisons == COMPARISONS_MAX => break Some("it is compacted all the time".to_owned()),
+                Ok(_) if comparisons == COMPARISONS_MAX => break Some("a compaction interrupted every attempt".to_owned()),
                 Ok(_) => own = own_hash(server).await?,
             }
         };

@@ -50,7 +50,7 @@ impl DirectoryConflicts {
                  quorate member replace {own:x} NAME --peer-urls=URL"
             )
         } else {
-            "this data directory is of an earlier cluster: most members have started with new ones since. To join the present cluster, move \
+            "this data directory belongs to an earlier cluster: most members have started with new ones since. To join the present cluster, move \
              it away and start again with the same flags. To keep what is in it instead, see: quorate recover --help. Never delete it \
              before you have compared: it may hold writes that the other members lack"
                 .to_owned()

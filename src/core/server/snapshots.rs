@@ -251,10 +251,10 @@ impl ReceivedSnapshots {
     pub fn install(&self, index: u64) -> Result<Arc<dyn Durable>, String> {
         let mut slot = self.slot.lock();
         let Slot::Ready(ready) = std::mem::replace(&mut *slot, Slot::Empty) else {
-            return Err("it is not there".into());
+            return Err("the received snapshot is missing".into());
         };
         if ready.index != index {
-            return Err(format!("another one, of index {}, is there", ready.index));
+            return Err(format!("the stored snapshot has index {}", ready.index));
         }
         self.files.install(&ready.path)?;
         Ok(ready.disk)

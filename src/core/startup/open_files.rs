@@ -10,6 +10,6 @@ pub fn raise_limit() {
         return;
     }
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::warn!(%error, ?current, ?maximum, "the limit of file descriptors stays as it is");
+        tracing::warn!(%error, ?current, ?maximum, "cannot raise the limit of file descriptors");
     }
 }

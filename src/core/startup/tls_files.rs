@@ -96,7 +96,7 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
             && uri.host().is_some_and(|host| !certificate.is_valid_for(host))
         {
             let (certificate, names) = (path.display(), certificate.hosts().join(", "));
-            tracing::warn!(%certificate, names, %url, "the certificate is not valid for the URL of this member, so others can't call it");
+            tracing::warn!(%certificate, names, %url, "the certificate is not valid for the URL of this member; connections will fail");
         }
     }
     Ok(())

@@ -70,7 +70,7 @@ pub enum MigrationRefusal {
     #[error("another command has taken over")]
     TakenOver,
     /// The records do not follow on the last one, or not all have been received.
-    #[error("the records do not follow on those received before")]
+    #[error("the records do not continue those received before")]
     WrongPosition,
     /// The other cluster has compacted the history in between.
     #[error("the history would have gaps")]

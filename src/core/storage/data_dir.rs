@@ -49,16 +49,16 @@ pub enum DataDirError {
     StateLost { path: String },
     /// The state contains entries that must have been in the log.
     #[error(
-        "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. Name the directory that has it by \
-         the flag for it, put it back, or restore this member from another one"
+        "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. \
+         Set --wal-dir to its directory, put it back, or restore this member from another one"
     )]
     LogLost { log: String, data_dir: String },
     #[error(
-        "data directory {path} is half made: `quorate recover apply`, `snapshot restore` or `migrate import` was interrupted. Run it again \
+        "data directory {path} is incomplete: `quorate recover apply`, `snapshot restore` or `migrate import` was interrupted. Run it again \
          with the same --data-dir, or remove the directory"
     )]
     Unfinished { path: String },
-    #[error("{path} is not empty; choose a directory that is, or that does not exist yet")]
+    #[error("{path} is not empty; choose an empty or new directory")]
     NotEmpty { path: String },
     #[error(transparent)]
     Backend(#[from] BackendError),

@@ -233,7 +233,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for RequestBody<
             if let Some(tally) = &mut this.tally {
                 tally.count(data);
                 if this.is_single && tally.messages.has_data_after_first() {
-                    let status = Status::internal("quorate: the method takes one message, and there is more behind it");
+                    let status = Status::internal("quorate: the method takes one message, but the request has more data");
                     return Poll::Ready(Some(Err(status.into())));
                 }
             }

@@ -79,7 +79,9 @@ impl UnfinishedRequest {
         if Pin::new(&mut self.cancelled).poll(cx).is_pending() && self.timeout.as_mut().poll(cx).is_pending() {
             return Poll::Pending;
         }
-        Poll::Ready(Status::resource_exhausted("quorate: the request took too long to arrive, or too many are on their way"))
+        Poll::Ready(Status::resource_exhausted(
+            "quorate: the request took too long to arrive, or too many requests are incomplete",
+        ))
     }
 
     fn resize(&self, bytes: usize) {

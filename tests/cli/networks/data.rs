@@ -54,7 +54,7 @@ async fn member_with_data_of_an_earlier_cluster_stops() {
     let before = old.log_text().len();
     old.start();
     let log = expect_exit(old, before).await;
-    assert!(log.contains("this data directory is of an earlier cluster"), "{log}");
+    assert!(log.contains("this data directory belongs to an earlier cluster"), "{log}");
     assert!(!log.contains("ready to serve"), "{log}");
 
     // Follow the advice in the log.
@@ -100,12 +100,12 @@ async fn members_of_two_clusters_with_equal_flags_never_join() {
     let before = third.log_text().len();
     second.start();
     wait_for(TIMEOUT, "the third member connects to the second", async || {
-        third.log_text()[before..].contains("another cluster that was made with the same flags").then_some(())
+        third.log_text()[before..].contains("another cluster that was created with the same flags").then_some(())
     })
     .await;
     first.restart().await;
     let log = expect_exit(second, 0).await;
-    assert!(log.contains("this data directory is of an earlier cluster"), "{log}");
+    assert!(log.contains("this data directory belongs to an earlier cluster"), "{log}");
 }
 
 /// A new cluster may use the URLs of an old cluster that still runs.

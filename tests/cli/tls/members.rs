@@ -112,7 +112,7 @@ async fn member_with_disallowed_certificate_is_rejected() {
         wait_until(TIMEOUT, what, async || {
             let log = cluster.members[0].log_text();
             let has = |event: &str, reason: &str| log.lines().any(|line| line.contains(event) && line.contains(reason));
-            has("rejected connection on peer endpoint", of_caller) && has("TLS keeps this member and a peer apart", of_called)
+            has("rejected connection on peer endpoint", of_caller) && has("TLS handshake with a peer failed", of_called)
         })
         .await;
         assert!(!cluster.members[2].is_ready(), "{what}");

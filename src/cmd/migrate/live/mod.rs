@@ -49,7 +49,7 @@ const LAG_MAX: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate live --from <list> [--finish | --abort | --status] [options]")]
 pub struct Args {
-    /// Addresses of the members to copy from, by comma
+    /// Addresses of the members to copy from, separated by commas
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     from: Vec<String>,
 

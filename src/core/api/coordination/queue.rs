@@ -100,6 +100,6 @@ pub async fn leave(client: &CallerClient, entry: &QueueEntry, revision: i64, wit
     };
     if let Err(status) = done {
         // The key is deleted when its lease expires.
-        tracing::debug!(%status, "a place in a queue could not be given up");
+        tracing::debug!(%status, "failed to delete the key of a lock or election waiter");
     }
 }

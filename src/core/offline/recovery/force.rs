@@ -67,7 +67,7 @@ pub fn force_new_cluster(durable: Arc<dyn Durable>, log: &dyn LogStore, own: u64
     tracing::warn!(
         members = ?others.iter().map(|id| format!("{id:x}")).collect::<Vec<_>>(),
         commit,
-        "took all other members out of the configuration; take --force-new-cluster out of the flags before adding others"
+        "removed all other members from the configuration; remove --force-new-cluster before adding members"
     );
     Ok(others)
 }

@@ -55,7 +55,7 @@ pub enum RecoveryError {
     Bootstrap(#[from] BootstrapError),
     #[error("no directory for temporary files can be made ({0}); set TMPDIR to one that can be written to")]
     Scratch(std::io::Error),
-    #[error("{path} lies inside {from}, which is to be left as it is; choose another place")]
+    #[error("{path} lies inside {from}, which must not be changed; choose another directory")]
     Inside { path: String, from: String },
     #[error("{path} holds no state: nothing was ever applied or logged there")]
     Nothing { path: String },
@@ -72,7 +72,7 @@ pub enum RecoveryError {
     NoMember { member: u64 },
     #[error("--bump-revision needs --mark-compacted: otherwise clients get no error for the revisions that are left out")]
     BumpAlone,
-    #[error("revision {revision} cannot be moved by {bump}")]
+    #[error("revision {revision} cannot be raised by {bump}")]
     Bump { revision: i64, bump: i64 },
     #[error("{path} has {available} bytes of free space, {needed} are needed; free space, or choose another directory")]
     NoSpace { path: String, available: u64, needed: u64 },

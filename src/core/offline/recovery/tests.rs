@@ -281,7 +281,7 @@ fn recovery_completes_after_an_interruption_at_any_step() {
             drop(started);
         } else {
             let text = started.err().unwrap().to_string();
-            assert!(text.contains("half made") && text.contains("again"), "{last:?}: {text}");
+            assert!(text.contains("is incomplete") && text.contains("again"), "{last:?}: {text}");
         }
         let rebuilt = rebuild(&wanted, false).unwrap();
         assert_eq!(rebuilt.already, last == Step::Identified);

@@ -65,7 +65,7 @@ pub enum SnapshotError {
     BumpAlone,
     #[error("the snapshot has no SHA-256 at its end: the server has not sent all of it")]
     Unfinished,
-    #[error("the snapshot was damaged on its way: its SHA-256 is wrong; try again")]
+    #[error("the snapshot was damaged in transit: its SHA-256 is wrong; try again")]
     DamagedOnWay,
     #[error(transparent)]
     EtcdLog(#[from] EtcdLogError),

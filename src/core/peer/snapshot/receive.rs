@@ -117,10 +117,10 @@ async fn receive_parts(
         }
     };
     background::spawn_background("state-store", storing)
-        .map_err(|error| Status::internal(format!("no thread to store it: {error}")))?;
+        .map_err(|error| Status::internal(format!("cannot start a thread to store the snapshot: {error}")))?;
     let stream_end = tokio::select! {
         stream_end = forward_parts(&mut stream, &parts) => stream_end,
-        () = guard.cancelled() => Some(StreamEnd::Broken(Status::aborted("another attempt has taken its place"))),
+        () = guard.cancelled() => Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one"))),
         () = reports.repeat() => None,
     };
     if matches!(stream_end, Some(StreamEnd::Broken(_))) {
@@ -138,13 +138,17 @@ async fn receive_parts(
             keep_partial(guard, receiving);
             Err(Status::aborted(status.message()))
         }
-        (StoreResult::Partial(_) | StoreResult::Discarded, _) => Err(Status::data_loss("the snapshot was cut before its end")),
+        (StoreResult::Partial(_) | StoreResult::Discarded, _) => Err(Status::data_loss("the snapshot stream ended early")),
     }
 }
 
 fn keep_partial(guard: SlotGuard, receiving: SnapshotReceiver) {
     let tally = receiving.tally();
-    info!(chunks = tally.chunks(), rows = tally.rows(), "a snapshot broke off; keeping what has come for another attempt");
+    info!(
+        chunks = tally.chunks(),
+        rows = tally.rows(),
+        "a snapshot transfer was interrupted; keeping the received part to resume it"
+    );
     guard.keep_partial(receiving);
 }
 
@@ -225,7 +229,7 @@ fn resume_or_begin(
         Previous::None => {}
     }
     let sink = header.message.as_ref().and_then(|message| inbound.begin_snapshot(message));
-    let sink = sink.ok_or_else(|| Status::unavailable("this member takes no snapshot now"))?;
+    let sink = sink.ok_or_else(|| Status::unavailable("this member cannot accept a snapshot now"))?;
     Ok(SnapshotReceiver::new(from, header.nonce, sink))
 }
 

@@ -100,7 +100,7 @@ impl ReceiveSlot {
         let mut current = self.current.lock();
         if let Stage::Active { from: other, term: others, cancel } = &current.stage {
             if *other != from && *others >= term {
-                return Err(Status::unavailable("this member is taking a snapshot from another one"));
+                return Err(Status::unavailable("this member is receiving a snapshot from another member"));
             }
             cancel.send_replace(true);
             return Ok(None);
@@ -123,11 +123,11 @@ impl ReceiveSlot {
         }
         let Stage::Interrupted(receiving) = std::mem::take(&mut current.stage) else { return };
         drop(current);
-        info!(rows = receiving.tally().rows(), "threw away a part of a snapshot whose rest did not come");
+        info!(rows = receiving.tally().rows(), "discarded a partial snapshot whose transfer was not resumed");
         // Removing a large file takes long, so it happens on another thread. Without a thread, the
         // runtime must wait for it.
         if let Err(error) = background::spawn_background("state-drop", move || drop(receiving)) {
-            info!(%error, "no thread to remove a file");
+            info!(%error, "cannot start a thread to remove a file");
         }
     }
 }

@@ -65,7 +65,7 @@ impl SnapshotReceiver {
     /// cannot be installed.
     pub fn finish(self, trailer: wire::SnapshotTally) -> Result<u64, Status> {
         if self.tally != Tally::from(trailer) {
-            let text = format!("the snapshot is not whole: {} rows, expected {}", self.tally.rows(), trailer.rows);
+            let text = format!("the snapshot is incomplete: {} rows, expected {}", self.tally.rows(), trailer.rows);
             return Err(Status::data_loss(text));
         }
         self.sink.finish().map_err(Status::internal)

@@ -80,7 +80,7 @@ pub fn checksum(rows: &wire::Rows) -> u32 {
 pub enum ChunkError {
     #[error("its checksum is {found:08x}, expected {expected:08x}")]
     Damaged { found: u32, expected: u32 },
-    #[error("its rows end in the middle of one")]
+    #[error("its last row is truncated")]
     Malformed,
 }
 

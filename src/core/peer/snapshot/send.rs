@@ -48,15 +48,15 @@ enum SendError {
     Dial(#[from] DialError),
     #[error("cannot read the state: {0}")]
     Source(String),
-    #[error("the peer did not take it: {0}")]
+    #[error("the peer refused the snapshot: {0}")]
     Peer(String),
     #[error("the connection broke: {0}")]
     Broken(String),
     #[error("no progress within {0:?}")]
     Stalled(Duration),
-    #[error("no thread to send it: {0}")]
+    #[error("cannot start a thread to send the snapshot: {0}")]
     Thread(std::io::Error),
-    #[error("sending it was given up")]
+    #[error("the transfer was cancelled")]
     GivenUp,
 }
 
@@ -183,7 +183,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             // The peer only sees that the stream ended.
             Err(error) => return Err(reading.failure().map_or(error, SendError::Source)),
         };
-        info!(peer = %format_args!("{:x}", peer.id), %error, chunks = reading.confirmed, "sending a snapshot broke off; going on soon");
+        info!(peer = %format_args!("{:x}", peer.id), %error, chunks = reading.confirmed, "a snapshot transfer was interrupted; retrying");
         if reading.has_progressed {
             (reading.has_progressed, pause) = (false, RETRY_PAUSE_MIN);
         }
@@ -313,7 +313,7 @@ impl ReaderThread {
                     if !is_first && stored.chunks <= self.confirmed => {}
                 Ok(Ok(Some(wire::SnapshotAnswer { answer: Some(answer) }))) => return Ok(answer),
                 Ok(Ok(Some(wire::SnapshotAnswer { answer: None }))) => return Err(SendError::Peer("an empty answer".into())),
-                Ok(Ok(None)) => return Err(SendError::Broken("it ended without an answer".into())),
+                Ok(Ok(None)) => return Err(SendError::Broken("the stream ended without a response".into())),
                 Ok(Err(status)) => return Err(SendError::from_status(&status)),
                 Err(_) if self.shared.is_all_read.load(Ordering::Relaxed) && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT => {}
                 Err(_) => return Err(SendError::Stalled(since.elapsed())),

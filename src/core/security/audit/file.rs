@@ -71,7 +71,7 @@ impl AuditFile {
         match fs::metadata(&self.path) {
             Ok(found) if inode(&found) == self.inode => return Ok(None),
             // Opening a pipe would block until it has a reader.
-            Ok(found) if !found.is_file() => return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no file")),
+            Ok(found) if !found.is_file() => return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file")),
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(_) | Err(_) => {}
         }

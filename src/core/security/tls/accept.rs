@@ -81,7 +81,7 @@ impl fmt::Display for HandshakeError {
         match self {
             Self::TimedOut(within) => write!(f, "tls: no handshake within {within:?}"),
             Self::Evicted => f.write_str("there were too many unfinished handshakes, and this one was the oldest"),
-            Self::Gone => f.write_str("it went away"),
+            Self::Gone => f.write_str("the client disconnected"),
             Self::Failed(error) => f.write_str(&explain(error)),
         }
     }

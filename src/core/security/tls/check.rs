@@ -164,7 +164,7 @@ pub fn check(request: &CheckRequest, unix_secs: u64) -> Report {
                 if let Err(error) = Revoked::lists(&contents, &path, |_| Ok(())) {
                     report.error("revocation-list", error.to_string());
                 } else if ca.is_none() {
-                    let text = format!("{} can't be judged without the authorities: give --ca too", path.display());
+                    let text = format!("{} can't be verified without a CA bundle: give --ca too", path.display());
                     report.error("revocation-list-alone", text);
                 }
                 // Otherwise the problem with the authorities is already reported.
@@ -222,7 +222,7 @@ fn check_key(report: &mut Report, cert: Option<&Path>, key: &Path, contents: &Co
 /// does.
 fn check_intermediates_parse(report: &mut Report, path: &Path, chain: &[CertificateDer<'_>]) {
     for (at, _) in chain.iter().enumerate().skip(1).filter(|(_, certificate)| parse(certificate).is_none()) {
-        report.error("damaged", format!("what {} holds as certificate {} is none", path.display(), at + 1));
+        report.error("damaged", format!("{}: certificate {} is malformed", path.display(), at + 1));
     }
 }
 
@@ -230,7 +230,7 @@ fn check_order(report: &mut Report, path: &Path, chain: &[CertificateDer<'_>]) {
     let parsed: Vec<_> = chain.iter().filter_map(parse).collect();
     if parsed.len() > 1 && parsed[0].is_ca() && parsed.iter().any(|certificate| !certificate.is_ca()) {
         let text = format!(
-            "{} begins with an authority's certificate; the one that belongs to the key comes first, then those above it",
+            "{} begins with an authority's certificate; the one that belongs to the key comes first, then its issuers",
             path.display()
         );
         return report.error("order", text);
@@ -238,7 +238,7 @@ fn check_order(report: &mut Report, path: &Path, chain: &[CertificateDer<'_>]) {
     for pair in parsed.windows(2) {
         if pair[0].issuer() != pair[1].subject() {
             let text = format!(
-                "{}: behind \"{}\" must come its issuer \"{}\", not \"{}\"",
+                "{}: \"{}\" must be followed by its issuer \"{}\", not \"{}\"",
                 path.display(),
                 pair[0].subject(),
                 pair[0].issuer(),
@@ -299,7 +299,7 @@ fn check_intermediate_usages(report: &mut Report, request: &CheckRequest, path: 
     for parsed in above.iter().filter_map(parse) {
         for (what, usage) in missing_usages(request, &parsed) {
             let text = format!(
-                "\"{}\" in {} may not sign for those who {what}: its extended key usage lacks {usage}",
+                "\"{}\" in {} may not sign certificates that are used to {what}: its extended key usage lacks {usage}",
                 parsed.subject(),
                 path.display()
             );
@@ -363,7 +363,7 @@ fn report_refusal(
             // Intermediates are already checked.
             if report.findings.iter().all(|finding| finding.problem != "usage") {
                 let text = format!(
-                    "the certificate in {file} leads to an authority in {bundle} that may not sign for those who {what}: \
+                    "the certificate in {file} leads to an authority in {bundle} that may not sign certificates that are used to {what}: \
                      its extended key usage lacks {usage}"
                 );
                 report.error("usage", text);
@@ -377,7 +377,9 @@ fn report_refusal(
             let why = if let Some(why) = named.iter().find_map(reason_not_to_sign).filter(|_| !named.iter().any(may_sign)) {
                 format!("\"{issuer}\" in {bundle} may not sign certificates: {why}")
             } else if named.is_empty() {
-                format!("its issuer \"{issuer}\" is not in {bundle}; add it there, or the certificates between to {file}")
+                format!(
+                    "its issuer \"{issuer}\" is not in {bundle}; add it there, or add the intermediate certificates to {file}"
+                )
             } else {
                 format!("{bundle} has an authority \"{issuer}\", but with another key")
             };

@@ -119,7 +119,7 @@ impl Contents {
                 }
                 Some(Ok((SectionKind::PublicKey, _))) => "; it holds a public key",
                 Some(Ok((SectionKind::Crl, _))) => "; it holds a revocation list",
-                Some(Ok((SectionKind::Csr, _))) => "; it holds a request for a certificate",
+                Some(Ok((SectionKind::Csr, _))) => "; it holds a certificate signing request",
                 _ => "",
             }
         };
@@ -138,8 +138,10 @@ fn damaged(path: &Path, error: &pem::Error) -> TlsError {
         pem::Error::MissingSectionEnd { end_marker } => {
             format!("it ends before the line -----END {}-----", String::from_utf8_lossy(end_marker))
         }
-        pem::Error::IllegalSectionStart { line } => format!("the line {:?} begins nothing", String::from_utf8_lossy(line)),
-        pem::Error::Base64Decode(_) => "what stands between BEGIN and END is not Base64".to_owned(),
+        pem::Error::IllegalSectionStart { line } => {
+            format!("the line {:?} is not a valid BEGIN line", String::from_utf8_lossy(line))
+        }
+        pem::Error::Base64Decode(_) => "the text between BEGIN and END is not Base64".to_owned(),
         other => other.to_string(),
     };
     TlsError::Damaged { path: path.to_owned(), reason }

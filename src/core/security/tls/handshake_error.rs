@@ -62,7 +62,7 @@ fn explain_tls(error: &Error) -> String {
         }
         Error::InvalidCertificate(error) => format!("tls: failed to verify certificate: x509: {}", certificate_text(error)),
         Error::InvalidMessage(_) => "tls: first record does not look like a TLS handshake".to_owned(),
-        Error::PeerIncompatible(reason) => format!("tls: client offered nothing that is allowed here: {reason:?}"),
+        Error::PeerIncompatible(reason) => format!("tls: client offered no supported parameters: {reason:?}"),
         other => format!("tls: {other}"),
     }
 }
@@ -80,7 +80,7 @@ pub fn certificate_text(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => "certificate signed by unknown authority".to_owned(),
         CertificateError::BadSignature => {
-            "certificate signed by unknown authority: one of its name is known, but with another key".to_owned()
+            "certificate signed by unknown authority: a trusted CA has the same name, but another key".to_owned()
         }
         CertificateError::Expired
         | CertificateError::ExpiredContext { .. }

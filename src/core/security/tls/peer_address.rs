@@ -60,7 +60,7 @@ async fn check_address_by(
     let because = if failures.is_empty() { String::new() } else { format!(" ({})", failures.join("; ")) };
     Err(format!(
         "tls: {remote} does not match the names in its certificate, {}{because}; \
-         --peer-skip-client-san-verification lets it in all the same",
+         --peer-skip-client-san-verification disables this check",
         certificate.hosts().join(", ")
     ))
 }

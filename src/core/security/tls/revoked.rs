@@ -57,7 +57,7 @@ impl Revoked {
         for der in contents.revocation_lists(path)? {
             let damaged = |reason| TlsError::Damaged { path: path.to_owned(), reason };
             let (_, list) = CertificateRevocationList::from_der(&der)
-                .map_err(|_| damaged("what stands in it is no revocation list".to_owned()))?;
+                .map_err(|_| damaged("its content is not a revocation list".to_owned()))?;
             take(&list)?;
         }
         Ok(())

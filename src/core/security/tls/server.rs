@@ -107,7 +107,7 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
         }
     };
     let Some(files) = &settings.identity else {
-        return Err(TlsError::Setup("there is no certificate to show".to_owned()));
+        return Err(TlsError::Setup("no certificate is configured".to_owned()));
     };
     let certified = identity::read(contents, files, &provider)?;
     expiries.extend(Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert));

@@ -27,7 +27,7 @@ pub enum TlsError {
         .path.display(), .ca.display()
     )]
     ForeignRevocationList { path: PathBuf, issuer: String, ca: PathBuf },
-    #[error("the revocation list in {} is not signed by \"{issuer}\" of {}, though it says so", .path.display(), .ca.display())]
+    #[error("the revocation list in {} is not signed by \"{issuer}\" of {}, which it names as its issuer", .path.display(), .ca.display())]
     ForgedRevocationList { path: PathBuf, issuer: String, ca: PathBuf },
     #[error("a revocation list, {}, needs the authorities whose certificates it revokes: set --{flag} too", .path.display())]
     RevocationListAlone { path: PathBuf, flag: &'static str },
@@ -39,7 +39,7 @@ pub enum TlsError {
     UnknownCipherSuite { name: String, known: String },
     #[error("none of the TLS cipher suites {given} is supported; supported are {supported}")]
     NoCipherSuite { given: String, supported: String },
-    #[error("cipher suites can't be chosen when only TLS 1.3 is allowed: all of that version are sound")]
+    #[error("cipher suites can't be chosen when only TLS 1.3 is allowed: all its suites are secure")]
     CipherSuitesOfTls13,
     #[error("a certificate can't be made: {0}")]
     Making(String),

@@ -67,7 +67,7 @@ pub enum AuthSetupError {
     Token(String),
     #[error("--audit-log: {path} can't be opened: {source}")]
     Audit { path: String, source: std::io::Error },
-    #[error("no thread for the audit log: {0}")]
+    #[error("cannot start the thread of the audit log: {0}")]
     Thread(std::io::Error),
 }
 

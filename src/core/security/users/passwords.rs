@@ -193,7 +193,7 @@ impl Passwords {
         thread::Builder::new()
             .name("password".into())
             .spawn(work)
-            .map_err(|error| PasswordError::Failed(format!("no thread to hash on: {error}")))?;
+            .map_err(|error| PasswordError::Failed(format!("cannot start a thread to hash passwords: {error}")))?;
         result.await.map_err(|_| PasswordError::Failed("the password thread has panicked".into()))
     }
 

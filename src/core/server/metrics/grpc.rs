@@ -92,7 +92,7 @@ impl GrpcMetrics {
         let received = counter("grpc_server_msg_received_total", "Messages received in RPCs", &LABELS);
         let sent = counter("grpc_server_msg_sent_total", "Messages sent in RPCs", &LABELS);
         let handling = extensive.then(|| {
-            let options = HistogramOpts::new("grpc_server_handling_seconds", "Time from the begin to the end of an RPC");
+            let options = HistogramOpts::new("grpc_server_handling_seconds", "Duration of an RPC");
             let histogram = HistogramVec::new(options, &LABELS).expect(super::WELL_FORMED);
             registry.register(Box::new(histogram.clone())).expect("this name stands only here");
             histogram

@@ -151,7 +151,7 @@ metrics! {
     hash_rev_duration: Histogram("etcd_mvcc_hash_rev_duration_seconds", exp(0.01, 2.0, 15)), "Time to hash the store at a revision";
     current_revision: IntGauge("etcd_debugging_mvcc_current_revision"), "Revision of the store";
     compact_revision: IntGauge("etcd_debugging_mvcc_compact_revision"), "Revision of the last compaction, -1 if there was none";
-    keys: IntGauge("etcd_debugging_mvcc_keys_total"), "Keys that live";
+    keys: IntGauge("etcd_debugging_mvcc_keys_total"), "Number of existing keys";
     put_size: IntGauge("etcd_debugging_mvcc_total_put_size_in_bytes"), "Bytes put since the start";
     compaction_keys: IntCounter("etcd_debugging_mvcc_db_compaction_keys_total"), "Records removed by compactions";
     compaction_last: IntGauge("etcd_debugging_mvcc_db_compaction_last"), "When the last compaction ended, in seconds since 1970";
@@ -184,7 +184,7 @@ metrics! {
     peer_received_bytes: IntCounterVec("etcd_network_peer_received_bytes_total", ["From"]), "Bytes received from members";
     peer_sent_failures: IntCounterVec("etcd_network_peer_sent_failures_total", ["To"]), "Messages to members that failed";
     peer_received_failures: IntCounterVec("etcd_network_peer_received_failures_total", ["From"]), "Messages from members that failed";
-    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Time to a member and back";
+    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Round-trip time to a member";
     snapshot_send_success: IntCounterVec("etcd_network_snapshot_send_success", ["To"]), "Snapshots sent";
     snapshot_send_failures: IntCounterVec("etcd_network_snapshot_send_failures", ["To"]), "Snapshots that could not be sent";
     snapshot_send_inflights: IntGaugeVec("etcd_network_snapshot_send_inflights_total", ["To"]), "Snapshots being sent";

@@ -35,7 +35,7 @@ impl ProcessMetrics {
         Self {
             cpu_seconds,
             resident_bytes: gauge("process_resident_memory_bytes", "Memory resident, in bytes"),
-            virtual_bytes: gauge("process_virtual_memory_bytes", "Addresses mapped, in bytes"),
+            virtual_bytes: gauge("process_virtual_memory_bytes", "Virtual memory, in bytes"),
             start_seconds,
             open_fds: gauge("process_open_fds", "File descriptors open"),
             max_fds: gauge("process_max_fds", "File descriptors allowed"),

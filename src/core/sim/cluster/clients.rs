@@ -75,7 +75,7 @@ impl Cluster {
             ClientEvent::Act(client) => self.act(client),
             ClientEvent::Arrive(number) => self.arrive(number),
             ClientEvent::Answered(number, outcome) => self.known(number, outcome),
-            ClientEvent::Deadline(number) => self.known(number, Outcome::Unknown("the client waited no longer".into())),
+            ClientEvent::Deadline(number) => self.known(number, Outcome::Unknown("the client timed out".into())),
         }
     }
 
@@ -208,8 +208,10 @@ impl Cluster {
         operation.outcome = outcome.clone();
         self.note_users(number, &outcome);
         if self.phase == Phase::Healed && kind >= 2 && !excused && begun > self.healed_since() {
-            let text =
-                format!("call {number}, begun after all was mended, was not answered: {:?}", self.calls.operations[number]);
+            let text = format!(
+                "call {number}, begun after all faults were repaired, was not answered: {:?}",
+                self.calls.operations[number]
+            );
             self.finding(text);
         }
         self.schedule_client(at);

@@ -113,7 +113,7 @@ impl Cluster {
         let lists: Vec<_> = current.iter().map(listed_by).collect();
         let Some(first) = lists.first() else { return };
         if let Some(other) = lists.iter().find(|list| *list != first) {
-            self.findings.push(format!("members that are level list {first:?} and {other:?}"));
+            self.findings.push(format!("members that are up to date list {first:?} and {other:?}"));
         }
         let denied = self.check_updates(first);
         self.findings.extend(denied);
@@ -127,7 +127,7 @@ impl Cluster {
         if !(level && self.all_calls_answered()) {
             if self.now >= until {
                 self.finding(format!(
-                    "members are not level {} s after all was mended: {applied:?}",
+                    "members are not up to date {} s after all faults were repaired: {applied:?}",
                     (self.now - self.plan.fault_time) / SECONDS
                 ));
                 self.finished = true;

@@ -173,7 +173,7 @@ impl Cluster {
             match choice {
                 0 => (self.addition(operator), format!("operator {operator} lets the cluster grow")),
                 1 if voters > 1 || newest.get(target).is_some_and(|member| member.is_learner) => {
-                    (vec![Job::Remove(target)], format!("operator {operator} takes member {target:x} out"))
+                    (vec![Job::Remove(target)], format!("operator {operator} removes member {target:x}"))
                 }
                 1 => return,
                 2 => (self.replacement(operator, target), format!("operator {operator} replaces member {target:x}")),

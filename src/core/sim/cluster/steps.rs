@@ -62,7 +62,7 @@ impl Cluster {
     fn fail_stop(&mut self, at: usize, fault: &str) {
         self.trace.log(self.now, || format!("member {} stops: {fault}", at + 1));
         if !self.expects_failure[at] {
-            self.finding(format!("member {} stops by itself: {fault}", at + 1));
+            self.finding(format!("member {} stops unexpectedly: {fault}", at + 1));
         }
         self.crash(at);
         self.restart_later(at);

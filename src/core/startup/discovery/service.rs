@@ -180,7 +180,7 @@ impl Service<'_> {
             match registry::parse(&self.from.token, &kv.key, &kv.value, kv.create_revision) {
                 Some(registration) => members.push(registration),
                 None => {
-                    tracing::warn!(key = %String::from_utf8_lossy(&kv.key), "passed over what is no registration of a member");
+                    tracing::warn!(key = %String::from_utf8_lossy(&kv.key), "ignored an invalid member registration");
                 }
             }
         }

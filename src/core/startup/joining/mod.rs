@@ -81,7 +81,7 @@ pub enum JoinError {
         .listed.len(), .listed.join(", "), .cluster.len(), .cluster.join(", ")
     )]
     OtherCount { listed: Vec<String>, cluster: Vec<String> },
-    #[error("--initial-cluster lists {listed}, which is no member of the cluster; its members are {}", .cluster.join(", "))]
+    #[error("--initial-cluster lists {listed}, which is not a member of the cluster; its members are {}", .cluster.join(", "))]
     NoSuchMember { listed: String, cluster: Vec<String> },
     #[error("the URLs in --initial-cluster lead to different clusters: {first:x} and {second:x}")]
     TwoClusters { first: u64, second: u64 },
@@ -99,14 +99,14 @@ pub enum JoinError {
     )]
     AlreadyStarted { id: u64, name: String, asked: String, cluster_id: u64, data_dir: String, peer_urls: Vec<String> },
     #[error(
-        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, as {asked} says; to let it \
-         in again add it: quorate member add {name} --peer-urls={}, and start it with --initial-cluster-state=existing and an empty \
+        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
+         add it again: quorate member add {name} --peer-urls={}, and start it with --initial-cluster-state=existing and an empty \
          --data-dir",
         .peer_urls.join(",")
     )]
     Removed { id: u64, name: String, asked: String, cluster_id: u64, peer_urls: Vec<String> },
     #[error(
-        "cluster {cluster_id:x} waits for this member, {name}, to join, as {asked} says; start it with --initial-cluster-state=existing"
+        "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
     )]
     AddedToExisting { name: String, asked: String, cluster_id: u64 },
 }

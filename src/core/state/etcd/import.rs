@@ -255,7 +255,7 @@ fn alarm_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
         let kind = match alarm.alarm() {
             AlarmType::Nospace => AlarmKind::NoSpace,
             AlarmType::Corrupt => AlarmKind::Corrupt,
-            AlarmType::None => return Err(damaged(ALARM, key, "the alarm is of no kind")),
+            AlarmType::None => return Err(damaged(ALARM, key, "the alarm has an unknown type")),
         };
         found.push((Table::Alarm, alarm::row_key(kind, alarm.member_id).to_vec(), Vec::new()));
     }

@@ -105,7 +105,7 @@ fn file_that_is_not_lmdb_is_refused() {
     let path = dir.path().join("state.mdb");
     std::fs::write(&path, [7; 8192]).unwrap();
     let error = read_all(&path).unwrap_err().to_string();
-    assert!(error.contains("is no head of an LMDB file") && error.contains("restore"), "{error}");
+    assert!(error.contains("is not an LMDB meta page") && error.contains("restore"), "{error}");
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn check_until(path: &Path, leaves_bytes_max: u64) -> Result<()> {
     let metas = [MetaPage::read(&first, 0)?, MetaPage::read(&second, 1)?];
     let head = newest(&metas)?;
     let pages = usize::try_from(head.last_page).ok().and_then(|last| last.checked_add(1)).filter(|pages| *pages < 1 << 40);
-    let Some(pages) = pages else { return damage(format!("its head counts {} pages", head.last_page)) };
+    let Some(pages) = pages else { return damage(format!("its meta page counts {} pages", head.last_page)) };
     // Pages behind the end of the file were never written. If they are in use, they are missing.
     let held = usize::try_from(length).unwrap_or(usize::MAX).div_ceil(page_bytes);
     let leaves = length <= leaves_bytes_max;
@@ -111,7 +111,7 @@ fn check_until(path: &Path, leaves_bytes_max: u64) -> Result<()> {
     let mut trees = Vec::new();
     walk.tree(&head.trees, "tree of tables", &mut |row| {
         if row.kind != SUB_TREE || row.value.len() != TREE_BYTES {
-            return damage("its tree of tables has a row that is no table".into());
+            return damage("its tree of tables has a row that is not a table".into());
         }
         let name = String::from_utf8_lossy(row.key).into_owned();
         trees.push((name, Tree::read(row.value)));
@@ -143,10 +143,10 @@ fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
     // A compacted copy has transactions 0 and 1 from the start.
     let neighbours = even.abs_diff(odd) == 1 && even % 2 == 0;
     if !neighbours && (even, odd) != (0, 0) {
-        return damage(format!("its heads are of the transactions {even} and {odd}, which do not follow each other"));
+        return damage(format!("its meta pages belong to the transactions {even} and {odd}, which do not follow each other"));
     }
     if metas[0].page_bytes != metas[1].page_bytes {
-        return damage("its heads have pages of different sizes".into());
+        return damage("its meta pages have different page sizes".into());
     }
     Ok(if odd > even { &metas[1] } else { &metas[0] })
 }
@@ -155,7 +155,7 @@ fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
 fn free_pages(row: &RowAt<'_>, free: &mut Vec<u64>) -> Result<()> {
     let (words, rest) = row.value.as_chunks::<8>();
     let listed = words.split_first().filter(|(count, _)| rest.is_empty() && number(*count) < words.len() as u64);
-    let Some((count, pages)) = listed else { return damage("its tree of free pages has a row that is no list".into()) };
+    let Some((count, pages)) = listed else { return damage("its tree of free pages has a row that is not a list".into()) };
     free.extend(pages[..number(count) as usize].iter().map(|page| number(page)));
     Ok(())
 }
@@ -195,16 +195,16 @@ impl MetaPage {
     fn read(page: &[u8], number_of: u64) -> Result<Self> {
         let body = &page[PAGE_HEAD..];
         if number(&page[..8]) != number_of || short(page, 10) != usize::from(META) || number(&body[..4]) != u64::from(MAGIC) {
-            return damage(format!("page {number_of} is no head of an LMDB file"));
+            return damage(format!("page {number_of} is not an LMDB meta page"));
         }
         if number(&body[4..8]) != u64::from(VERSION) {
-            return damage(format!("its head {number_of} is of version {}", number(&body[4..8])));
+            return damage(format!("its meta page {number_of} has version {}", number(&body[4..8])));
         }
         let (free, trees) = (Tree::read(&body[24..24 + TREE_BYTES]), Tree::read(&body[72..72 + TREE_BYTES]));
         let page_bytes = number(&body[24..28]) as usize;
         let sizes = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
         if !sizes || free.kind & !NO_SUB_DIR != INTEGER_KEYS || trees.kind != 0 {
-            return damage(format!("its head {number_of} makes no sense"));
+            return damage(format!("its meta page {number_of} is invalid"));
         }
         Ok(Self { page_bytes, free, trees, last_page: number(&body[120..128]), transaction: number(&body[128..136]) })
     }
@@ -300,7 +300,7 @@ impl Walk<'_> {
         // damaged when it is visited.
         let Some(used) = self.used.get_mut(at) else { return Ok(()) };
         if *used {
-            return damage(format!("page {page} has two uses"));
+            return damage(format!("page {page} is used twice"));
         }
         *used = true;
         Ok(())
@@ -408,7 +408,7 @@ impl Walk<'_> {
                 let here = if is_big { 8 } else { length };
                 let from = at + ROW_HEAD + key.len();
                 let Some(value) = page.bytes.get(from..from.saturating_add(here)) else {
-                    return damage(format!("a row of page {} does not end in it", page.number));
+                    return damage(format!("a row of page {} extends beyond the page", page.number));
                 };
                 packed += even(ROW_HEAD + key.len() + here);
                 let low = before.unwrap_or(level.key(visit.low));
@@ -476,11 +476,11 @@ impl Walk<'_> {
 impl<'a> Page<'a> {
     fn read(bytes: &'a [u8], page: u64, kind: u16) -> Result<Self> {
         if number(&bytes[..8]) != page || short(bytes, 10) != usize::from(kind) {
-            return damage(format!("page {page} is not what it should be"));
+            return damage(format!("page {page} has an unexpected number or type"));
         }
         let (lower, upper) = (short(bytes, 12), short(bytes, 14));
         if lower < PAGE_HEAD || lower % 2 != 0 || upper < lower || upper > bytes.len() {
-            return damage(format!("the head of page {page} makes no sense"));
+            return damage(format!("the header of page {page} is invalid"));
         }
         Ok(Self { number: page, bytes, rows: (lower - PAGE_HEAD) / 2 })
     }
@@ -496,7 +496,7 @@ impl<'a> Page<'a> {
 
     fn key(&self, at: usize) -> Result<&'a [u8]> {
         let key = self.bytes.get(at + ROW_HEAD..at + ROW_HEAD + short(self.bytes, at + 6));
-        key.map_or_else(|| damage(format!("a key of page {} does not end in it", self.number)), Ok)
+        key.map_or_else(|| damage(format!("a key of page {} extends beyond the page", self.number)), Ok)
     }
 
     /// Checks that the nodes fill the page up to its end.

@@ -126,11 +126,11 @@ impl<F: ReadAt> Database<F> {
         self.file.read_at(at, &mut page.bytes)?;
         let header = page.header();
         if header.id != id {
-            return Err(page.damaged(format!("it says that it is page {}", header.id)));
+            return Err(page.damaged(format!("its header has page number {}", header.id)));
         }
         let pages = u64::from(header.overflow) + 1;
         if id + pages > self.meta.pages || pages * size > PAGE_WITH_OVERFLOW_BYTES_MAX {
-            return Err(page.damaged(format!("it says that it continues on {} pages", header.overflow)));
+            return Err(page.damaged(format!("its header counts {} overflow pages", header.overflow)));
         }
         if pages > 1 {
             page.bytes.resize((pages * size) as usize, 0);
@@ -200,7 +200,7 @@ impl Page {
     fn check_count(&self) -> Result<()> {
         let count = self.header().count;
         if element_at(count.into()) > self.bytes.len() {
-            return Err(self.damaged(format!("it says that it has {count} elements")));
+            return Err(self.damaged(format!("its header counts {count} elements")));
         }
         Ok(())
     }

@@ -122,10 +122,10 @@ fn damage_is_reported_with_its_place() {
     begins(&error(&|file| file.truncate(100_000)), "it is cut off: it has 100000 bytes, and its header says");
     begins(&error(&|file| file.truncate(50)), "it is not an etcd database");
     begins(&error(&|file| file.fill(7)), "it is not an etcd database");
-    begins(&error(&|file| file[page] ^= 1), "it is damaged at page 5 (byte 20480): it says that it is page 4");
+    begins(&error(&|file| file[page] ^= 1), "it is damaged at page 5 (byte 20480): its header has page number 4");
     begins(&error(&|file| file[page + 8] = 16), "it is damaged at page 5 (byte 20480): it has type 16");
-    begins(&error(&|file| file[page + 12] = 200), "it is damaged at page 5 (byte 20480): it says that it continues on");
-    begins(&error(&|file| file[page + 11] = 200), "it is damaged at page 5 (byte 20480): it says that it has");
+    begins(&error(&|file| file[page + 12] = 200), "it is damaged at page 5 (byte 20480): its header counts 200 overflow");
+    begins(&error(&|file| file[page + 11] = 200), "it is damaged at page 5 (byte 20480): its header counts");
     begins(&error(&|file| file[page + 23] = 1), "it is damaged at page 5 (byte 20480): a key or value lies outside");
 }
 

@@ -178,7 +178,7 @@ impl EngineLog {
     fn read_state(&self) -> Result<LogState, LogFault> {
         let engine = &self.engine.engine;
         let value = |key: &[u8]| engine.get(REGION, key);
-        let broken = |what: &str| self.corrupt(format!("the record of the {what} makes no sense"));
+        let broken = |what: &str| self.corrupt(format!("the record of the {what} is invalid"));
         let hard_state = match value(HARD_STATE_KEY) {
             Some(bytes) => decode_hard_state(&bytes).ok_or_else(|| broken("hard state"))?,
             None => HardState::default(),
@@ -287,10 +287,10 @@ impl LogStore for EngineLog {
 
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {
         if self.read_only {
-            return Err(self.io("it was opened for reading alone".into()));
+            return Err(self.io("it was opened read-only".into()));
         }
         if self.engine.failed.load(Ordering::Acquire) {
-            return Err(LogFault::Failed { place: self.place(), detail: "nothing is written after that".into() });
+            return Err(LogFault::Failed { place: self.place(), detail: "no further writes are accepted".into() });
         }
         let mut state = *self.state.lock();
         let mut batch = LogBatch::with_capacity(4);

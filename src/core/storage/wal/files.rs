@@ -45,7 +45,7 @@ impl FirstFailure {
 
     /// Fails if there was a failure. Called before each change of a file.
     fn check(&self) -> Result<()> {
-        self.get().map_or(Ok(()), |first| Err(Error::other(format!("nothing is changed after: {first}"))))
+        self.get().map_or(Ok(()), |first| Err(Error::other(format!("writes are refused after an earlier failure: {first}"))))
     }
 
     /// Records a failure, with the operation and the path.

@@ -113,7 +113,7 @@ fn end_of(bytes: &[u8], number: u64, durable: usize) -> End {
     let follows =
         (at + 1..bytes.len().saturating_sub(RECORD_HEAD_BYTES)).find(|&next| record_at(bytes, next, signature).is_some());
     match follows {
-        Some(next) => End::Damaged(format!("has a broken record at byte {broken} with a whole one behind it at byte {next}")),
+        Some(next) => End::Damaged(format!("has a broken record at byte {broken} followed by a valid record at byte {next}")),
         None => End::Unfinished(format!("ends with an unfinished record at byte {broken}")),
     }
 }
@@ -185,7 +185,7 @@ mod tests {
         assert!(matches!(end_of(&good[..good.len() - 9], 5, first), End::Unfinished(_)));
         let mut broken = good.clone();
         broken[first - 1] ^= 1;
-        assert!(matches!(end_of(&broken, 5, 0), End::Damaged(text) if text.contains("with a whole one behind it")));
+        assert!(matches!(end_of(&broken, 5, 0), End::Damaged(text) if text.contains("followed by a valid record")));
         crate::mangle::never_panics_with_cases(500, &[good.clone(), log_file(5, &[2])], |bytes| {
             let found = end_of(bytes, 5, good.len());
             // The bytes between the version and the first record are not used.

@@ -198,7 +198,7 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
         let source = remote.map(|remote| Source::from(remote.ip())).unwrap_or_default();
         let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
         if let Err(error) = socket.set_nodelay().and_then(|()| socket.set_keepalive()) {
-            tracing::debug!(remote, %error, "a connection was gone at once");
+            tracing::debug!(remote, %error, "a connection closed immediately");
             return;
         }
         let opened = tokio::select! {
@@ -269,11 +269,11 @@ async fn open(
     let (protocol, first) = match detected {
         Some(Ok(Ok(Some(detected)))) => detected,
         Some(Ok(Ok(None) | Err(_))) => return Err(None),
-        Some(Err(_)) => return Err(Some("it did not say which protocol it speaks in time".to_owned())),
+        Some(Err(_)) => return Err(Some("the client did not send its first bytes in time".to_owned())),
         None => return Err(Some(HandshakeError::Evicted.to_string())),
     };
     if protocol == Protocol::Http1 && serves == Serves::Grpc {
-        return Err(Some("only gRPC is served here, and it speaks HTTP/1".to_owned()));
+        return Err(Some("only gRPC is served here, but the client uses HTTP/1".to_owned()));
     }
     Ok(Opened { stream, protocol, first })
 }

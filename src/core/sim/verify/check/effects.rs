@@ -190,7 +190,7 @@ impl<'a> Replay<'a> {
             Err(refusal) => refusal.to_owned(),
         };
         let shown = self.show(index);
-        self.findings.add(ANSWER, || format!("{shown}; due: {}", finding::short(&expected)));
+        self.findings.add(ANSWER, || format!("{shown}; expected: {}", finding::short(&expected)));
     }
 
     /// Finds the cause of a revision that no response claims.

@@ -29,7 +29,7 @@ pub fn check(history: &History, past: &Past) -> Vec<Finding> {
         } else {
             let expected = past.hash(revision, compact);
             if expected != seen.hash {
-                findings.add(RIGHT, || format!("{expected} is due, not {seen:?}"));
+                findings.add(RIGHT, || format!("expected {expected}, found {seen:?}"));
             }
         }
     }

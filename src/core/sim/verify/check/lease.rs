@@ -248,8 +248,9 @@ impl Checker<'_> {
         let left = self.past.newest().attached(id).next();
         if let Some(kv) = left.filter(|_| expected_end <= quiet.until) {
             let (key, expected_end, until) = (kv.key.clone(), seconds(expected_end), seconds(quiet.until));
-            self.findings
-                .add(NOT_EXPIRED, || format!("lease {id} should be over at {expected_end}, but {key:?} is there at {until}"));
+            self.findings.add(NOT_EXPIRED, || {
+                format!("lease {id} should have expired at {expected_end}, but {key:?} is there at {until}")
+            });
         }
     }
 

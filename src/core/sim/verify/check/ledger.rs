@@ -22,7 +22,7 @@ pub fn check(ledger: &Ledger) -> Vec<Finding> {
     for (at, revision) in ledger.revisions.iter().enumerate() {
         let main = at as i64 + 2;
         if revision.revision != main {
-            findings.add(NUMBERS, || format!("{} stands where {main} should", revision.revision));
+            findings.add(NUMBERS, || format!("found revision {}, expected {main}", revision.revision));
         }
         if revision.events.is_empty() {
             findings.add(EMPTY, || format!("{main} does not"));
@@ -39,7 +39,7 @@ pub fn check(ledger: &Ledger) -> Vec<Finding> {
 fn check_event(existing: &mut BTreeMap<Bytes, (i64, i64)>, main: i64, event: &Event) -> Result<(), &'static str> {
     let kv = event.kv.as_ref().ok_or("no key")?;
     if event.r#type() == EventType::Delete {
-        existing.remove(&kv.key).ok_or("deletes what is not there")?;
+        existing.remove(&kv.key).ok_or("deletes a missing key")?;
         let bare = KeyValue { key: kv.key.clone(), mod_revision: kv.mod_revision, ..KeyValue::default() };
         if *kv != bare {
             return Err("a deleted key has only its name and its revision");
@@ -48,13 +48,13 @@ fn check_event(existing: &mut BTreeMap<Bytes, (i64, i64)>, main: i64, event: &Ev
         let (create, version) = existing.get(&kv.key).copied().unwrap_or((main, 0));
         existing.insert(kv.key.clone(), (create, version + 1));
         if kv.create_revision != create {
-            return Err("the create revision is another");
+            return Err("the create revision differs");
         }
         if kv.version != version + 1 {
-            return Err("the version is another");
+            return Err("the version differs");
         }
     }
-    if kv.mod_revision == main { Ok(()) } else { Err("the revision is another") }
+    if kv.mod_revision == main { Ok(()) } else { Err("the revision differs") }
 }
 
 #[cfg(test)]

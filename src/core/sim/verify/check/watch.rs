@@ -31,7 +31,7 @@ pub const CREATED: &str = "a watcher is created as requested, before anything el
 pub const ORDER: &str = "watch events come once and in order";
 pub const GAP: &str = "no watch event is left out";
 pub const SPLIT: &str = "the events of a revision come in one response";
-pub const EVENT: &str = "a watch event is what the watcher is due";
+pub const EVENT: &str = "a watch event matches the watcher's request";
 pub const BOOKMARK: &str = "a watch header does not go back, nor ahead of what was delivered";
 pub const CANCELED: &str = "a watcher is canceled for compaction only if it needs compacted history";
 
@@ -111,7 +111,7 @@ impl StreamChecker<'_> {
             return self.progress_of_all(at, response, revision);
         }
         let Some(mut state) = self.watchers.remove(&id) else {
-            return self.report(CREATED, at, || format!("a response to watcher {id}, which there is not: {response:?}"));
+            return self.report(CREATED, at, || format!("a response to watcher {id}, which does not exist: {response:?}"));
         };
         if state.canceled && !response.canceled {
             self.report(CREATED, at, || format!("watcher {id} was canceled before: {response:?}"));
@@ -156,7 +156,7 @@ impl StreamChecker<'_> {
 
     fn add_watcher(&mut self, at: Moment, request: &WatchCreateRequest, id: i64, revision: i64) {
         if revision > self.past.revision() {
-            self.report(BOOKMARK, at, || format!("watcher {id} was created at {revision}, which never was"));
+            self.report(BOOKMARK, at, || format!("watcher {id} was created at {revision}, which does not exist"));
         }
         let watcher = Watcher::new(request, revision);
         let next = watcher.from();
@@ -228,7 +228,7 @@ impl StreamChecker<'_> {
             (next..=last.min(self.past.revision())).flat_map(|revision| state.watcher.events(self.past, revision)).collect();
         if let Some((rule, wrong)) = self.find_mistake(at, next, &expected, events, &main) {
             let (expected, events) = (short(&format!("{expected:?}")), short(&format!("{events:?}")));
-            self.report(rule, at, || format!("watcher {id}, next {next}: {wrong}. Due: {expected}; came: {events}"));
+            self.report(rule, at, || format!("watcher {id}, next {next}: {wrong}. Expected: {expected}; received: {events}"));
         }
         state.next = next.max(last + 1);
         if revision < last {
@@ -269,7 +269,7 @@ impl StreamChecker<'_> {
                 _ => {}
             }
         }
-        Some((EVENT, "not what is due".to_owned()))
+        Some((EVENT, "unexpected events".to_owned()))
     }
 
     /// Whether only the previous value is missing, and it may have been compacted.

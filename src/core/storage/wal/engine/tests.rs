@@ -154,7 +154,7 @@ fn damage_is_refused_in_a_file_whose_header_was_torn() {
     let at = find(&bytes, "7/17/1");
     bytes[at] ^= 1;
     fs::write(&path, &bytes).unwrap();
-    assert!(refusal(copy.path()).contains("whole one behind it"));
+    assert!(refusal(copy.path()).contains("followed by a valid record"));
 }
 
 #[test]

@@ -26,7 +26,7 @@ use super::{
 use project::{Projected, project};
 use search::{Verdict, search};
 
-pub const REGISTER: &str = "the operations on a key have an order in keeping with real time";
+pub const REGISTER: &str = "the operations on a key have an order consistent with real time";
 
 /// The result of the check.
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ pub fn check(history: &History, steps_max: usize) -> Registers {
     let keys: BTreeMap<_, Projected> = project(history);
     for (key, projected) in &keys {
         if projected.has_too_many_alternatives {
-            undecided.push(format!("operations on {key:?} may have gone in too many ways"));
+            undecided.push(format!("operations on {key:?} have too many possible orders"));
             continue;
         }
         match search(&projected.steps, steps_max) {

@@ -69,7 +69,7 @@ impl<'a> Checker<'a> {
         for ExpiredToken { token, renewed, removed } in &self.timeline.expired_tokens {
             let at = self.timeline.entry(*removed).map_or(0, |(entry, _)| entry.applied);
             if !self.age.may_be_expired(*renewed, at) {
-                self.findings.add(TOKEN, || format!("{token}, given time by {renewed}, was forgotten by {removed}"));
+                self.findings.add(TOKEN, || format!("{token}, renewed by {renewed}, was removed by {removed}"));
             }
         }
     }
@@ -79,7 +79,7 @@ impl<'a> Checker<'a> {
         for seen in &self.recorded.seen {
             let expected = self.expected_users(seen.member, seen.applied);
             if *seen != expected {
-                self.findings.add(SAME, || format!("{seen:?}; due: {expected:?}"));
+                self.findings.add(SAME, || format!("{seen:?}; expected: {expected:?}"));
             }
         }
     }
@@ -246,7 +246,7 @@ impl<'a> Checker<'a> {
         let operation = located.operation;
         let Some(token) = located.token else {
             let shown = self.show(located);
-            return self.findings.add(TOKEN, || format!("none was shown: {shown}"));
+            return self.findings.add(TOKEN, || format!("no token was sent: {shown}"));
         };
         let (mut is_gone, mut is_old) = (false, false);
         for state in (located.low..=located.high).map(|index| self.timeline.state_after(index)) {
