@@ -1,12 +1,14 @@
 //! Serves a client's request through the services of the client port, without HTTP.
 
+use std::rc::Rc;
+
 use http::Extensions;
 use prost::Message;
 use quorate_proto::etcdserverpb::{self as wire, auth_server::Auth};
 use tonic::{Code, Request, Response, Status, metadata::MetadataMap};
 
 use super::{
-    planted::{self, Bug},
+    planted::{Bug, RequestBugs},
     verify::{
         history::{Answer, Call, Outcome},
         users::{AuthAnswer, AuthCall, AuthResult},
@@ -23,12 +25,13 @@ pub struct Services {
     pub lease: LeaseService,
     pub auth: AuthService,
     pub bug: Option<Bug>,
+    pub request_bugs: Rc<RequestBugs>,
 }
 
 impl Services {
     /// Serves a request with this token, as the client port would.
     pub async fn answer(self, token: Option<String>, mut call: Call) -> Outcome {
-        let Self { server, lease, auth, bug } = self;
+        let Self { server, lease, auth, bug, request_bugs } = self;
         if server.is_learner() && !matches!(call, Call::Range(_)) {
             return outcome(&ApiError::NotForLearner.into());
         }
@@ -36,31 +39,31 @@ impl Services {
         if let Some(token) = token {
             metadata.insert("token", token.parse().expect("tokens are letters and digits"));
         }
-        let mut shown = match &call {
+        let mut credentials = match &call {
             // The credentials of a stream are checked with each of its messages.
             Call::LeaseKeepAlive(_) => RequestCredentials::of_stream(metadata.as_ref(), &Extensions::new()),
             _ => RequestCredentials::of(&server, metadata.as_ref(), &Extensions::new()),
         };
-        match planted::intercept(bug, &server, &mut shown, &mut call).await {
+        match request_bugs.intercept(bug, &server, &mut credentials, &mut call).await {
             Ok(None) => {}
             Ok(Some(answer)) => return Outcome::Answered(answer),
             Err(status) => return outcome(&status),
         }
         let answer = match call {
-            Call::Range(request) => range(server, shown, request).await.map(|reply| Answer::Range(reencode(&reply))),
-            Call::Put(request) => kv::put(server, shown, request).await.map(|reply| Answer::Put(reencode(&reply))),
+            Call::Range(request) => range(server, credentials, request).await.map(|reply| Answer::Range(reencode(&reply))),
+            Call::Put(request) => kv::put(server, credentials, request).await.map(|reply| Answer::Put(reencode(&reply))),
             Call::DeleteRange(request) => {
-                kv::delete_range(server, shown, request).await.map(|reply| Answer::DeleteRange(reencode(&reply)))
+                kv::delete_range(server, credentials, request).await.map(|reply| Answer::DeleteRange(reencode(&reply)))
             }
-            Call::Txn(request) => kv::txn(server, shown, request).await.map(|reply| Answer::Txn(reencode(&reply))),
-            Call::Compact(request) => kv::compact(server, shown, request).await.map(Answer::Compact),
-            Call::LeaseGrant(request) => lease.grant(&shown, request).await.map(Answer::LeaseGrant),
-            Call::LeaseRevoke(request) => lease.revoke(&shown, request).await.map(Answer::LeaseRevoke),
+            Call::Txn(request) => kv::txn(server, credentials, request).await.map(|reply| Answer::Txn(reencode(&reply))),
+            Call::Compact(request) => kv::compact(server, credentials, request).await.map(Answer::Compact),
+            Call::LeaseGrant(request) => lease.grant(&credentials, request).await.map(Answer::LeaseGrant),
+            Call::LeaseRevoke(request) => lease.revoke(&credentials, request).await.map(Answer::LeaseRevoke),
             Call::LeaseKeepAlive(wire::LeaseKeepAliveRequest { id }) => {
-                let renewed = lease.keep_alive(&shown, &[id]).await;
+                let renewed = lease.keep_alive(&credentials, &[id]).await;
                 renewed.map(|mut answers| Answer::LeaseKeepAlive(answers.remove(0)))
             }
-            Call::LeaseTimeToLive(request) => lease.time_to_live(&shown, request).await.map(Answer::LeaseTimeToLive),
+            Call::LeaseTimeToLive(request) => lease.time_to_live(&credentials, request).await.map(Answer::LeaseTimeToLive),
             Call::Auth(call) => ask(&auth, &metadata, call).await.map(Answer::Auth),
         };
         answer.map_or_else(|status| outcome(&status), Outcome::Answered)
@@ -120,12 +123,12 @@ fn with<Q>(metadata: &MetadataMap, request: Q) -> Request<Q> {
 }
 
 /// Encodes a response as the server does, and decodes it as a client does.
-fn reencode<M: Message + Default>(reply: &impl Message) -> M {
+pub fn reencode<M: Message + Default>(reply: &impl Message) -> M {
     M::decode(reply.encode_to_vec().as_slice()).expect("the server encodes what clients decode")
 }
 
 /// Converts an error to the outcome that the client can conclude from it.
-fn outcome(status: &Status) -> Outcome {
+pub fn outcome(status: &Status) -> Outcome {
     let text = status.message().to_owned();
     match status.code() {
         // The request was refused and had no effect.

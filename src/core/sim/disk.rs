@@ -144,7 +144,7 @@ impl BackendFiles for DiskFiles {
     fn install(&self, path: &Path) -> std::result::Result<(), String> {
         let mut files = self.disk.files.lock();
         let Some(installed) = files.states.get(path) else { return Err(format!("{} is not there", path.display())) };
-        planted::damage_snapshot(self.bug, &**installed);
+        planted::damage_snapshot(self.bug, &*files.states[&files.current], &**installed);
         // Other files stay: a snapshot may be arriving while a defragmented copy is installed.
         let old = std::mem::replace(&mut files.current, path.to_owned());
         if old != path {
@@ -225,6 +225,11 @@ impl WriteQueue {
 
     pub fn has_work(&self) -> bool {
         !self.waiting.lock().is_empty()
+    }
+
+    /// Returns the newest entry that is not synced yet.
+    pub fn last_entry(&self) -> Option<LogEntry> {
+        self.waiting.lock().iter().rev().find_map(|write| write.entries.last().cloned())
     }
 
     /// Syncs the first writes, at most `count`, and reports them as durable.

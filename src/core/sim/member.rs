@@ -19,7 +19,7 @@ use super::{
     changes::{Change, ChangeOutcome},
     disk::{Disk, DiskFiles, WriteQueue},
     network::Nanos,
-    planted::{self, Bug},
+    planted::{self, ApplyBugs, Bug, RequestBugs},
     pool::Pool,
     random::Random,
     transport::SimulatedTransport,
@@ -111,6 +111,8 @@ pub struct Process {
     /// Applied index at which the configuration was last checked, and the entry that led to it.
     pub configuration_checked: (u64, u64),
     bug: Option<Bug>,
+    apply_bugs: ApplyBugs,
+    request_bugs: Rc<RequestBugs>,
 }
 
 /// What a machine is used for.
@@ -334,6 +336,8 @@ impl Member {
             applied_checked,
             configuration_checked: (0, 0),
             bug: options.bug,
+            apply_bugs: ApplyBugs::default(),
+            request_bugs: Rc::default(),
             assembly,
             transport,
         };
@@ -385,9 +389,7 @@ impl Member {
     fn authenticator(&self, options: &MemberOptions) -> Arc<Authenticator> {
         let Some(users) = options.users else { return Arc::default() };
         let random = Mutex::new(Random::new(users.seed ^ (self.id << 32) ^ self.incarnation));
-        let mut authenticator = Authenticator::simulated(users.token_ttl, Box::new(move || random.lock().number()));
-        authenticator.certificates_name_users = options.bug == Some(Bug::PermissionCheckedEarly);
-        Arc::new(authenticator)
+        Arc::new(planted::authenticator(options.bug, users.token_ttl, Box::new(move || random.lock().number())))
     }
 
     /// Kills the process. Of the writes not yet synced, at most the first few survive.
@@ -441,10 +443,9 @@ impl Process {
     /// # Errors
     /// The fault for which the member stops.
     pub fn raft(&mut self) -> Result<bool, String> {
-        match self.assembly.raft.turn_now() {
-            Ok(turn) => Ok(turn == Turn::Continue),
-            Err(fault) => Err(fault.to_string()),
-        }
+        let turn = self.assembly.raft.turn_now().map_err(|fault| fault.to_string())?;
+        planted::acknowledge_early(self.bug, self);
+        Ok(turn == Turn::Continue)
     }
 
     /// Applies a batch of entries or installs a received snapshot. Returns whether it installed
@@ -453,8 +454,7 @@ impl Process {
     /// # Errors
     /// The fault for which the member stops.
     pub fn apply(&mut self) -> Result<bool, String> {
-        let installed = self.assembly.apply.step().map_err(|fault| fault.to_string())?;
-        planted::report_flushed(self.bug, &self.assembly);
+        let installed = self.apply_bugs.step(self.bug, &mut self.assembly).map_err(|fault| fault.to_string())?;
         if installed {
             self.revision_checked = self.assembly.server.store().current_revision();
             self.applied_checked = self.assembly.server.progress().index();
@@ -491,6 +491,7 @@ impl Process {
                         let _ = done.send(answer.map_err(text));
                     }
                 }
+                planted::damage_history(self.bug, self.assembly.server.store()).map_err(text)?;
                 self.flushing = flusher.begin(&self.on_disk).map_err(text)?.map(|flushing| (flushing, false));
             }
             Some((flushing, false)) => {
@@ -544,7 +545,7 @@ impl Process {
     pub fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
         let done = Rc::clone(&self.done);
         let (server, lease, auth) = (self.assembly.server.clone(), self.lease.clone(), self.auth.clone());
-        let services = Services { server, lease, auth, bug: self.bug };
+        let services = Services { server, lease, auth, bug: self.bug, request_bugs: Rc::clone(&self.request_bugs) };
         self.pool.spawn(async move {
             let outcome = services.answer(token, call).await;
             done.borrow_mut().push((number, outcome));

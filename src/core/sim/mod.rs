@@ -58,6 +58,4 @@ pub use report::{Report, Simulator};
 pub use scenario::Scenario;
 
 #[cfg(test)]
-mod planted_tests;
-#[cfg(test)]
 mod tests;

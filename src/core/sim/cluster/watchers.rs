@@ -164,7 +164,7 @@ impl Cluster {
                 self.trace.record(self.now, "watch from the compacted revision", &[at as u64]);
             }
             record.creates.push((self.now, watch.request.clone()));
-            creates.push(planted::watch_request(self.member_options.bug, watch.request.clone()));
+            creates.push(planted::watch_request(self.member_options.bug, current, watch.request.clone()));
         }
         let stream_requests = Arc::clone(&requests);
         running.pool.spawn(async move {
