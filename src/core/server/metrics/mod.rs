@@ -190,7 +190,7 @@ metrics! {
     peer_received_bytes: IntCounterVec("etcd_network_peer_received_bytes_total", ["From"]), "Bytes received from members";
     peer_sent_failures: IntCounterVec("etcd_network_peer_sent_failures_total", ["To"]), "Messages to members that failed";
     peer_received_failures: IntCounterVec("etcd_network_peer_received_failures_total", ["From"]), "Messages from members that failed";
-    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Time to a member and back";
+    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Round-trip time to a member";
     snapshot_send_success: IntCounterVec("etcd_network_snapshot_send_success", ["To"]), "Snapshots sent";
     snapshot_send_failures: IntCounterVec("etcd_network_snapshot_send_failures", ["To"]), "Snapshots that could not be sent";
     snapshot_send_inflights: IntGaugeVec("etcd_network_snapshot_send_inflights_total", ["To"]), "Snapshots being sent";

@@ -150,6 +150,7 @@ impl<'a> WriteTxn<'a> {
     pub fn put(&mut self, key: &Bytes, value: &[u8], lease: i64, previous: Option<&Found>) -> Revision {
         self.disk.get_mut().gaps.lock().remove(key);
         let revision = self.next();
+        assert!(previous.is_none_or(|found| !found.version.tombstone), "a deleted key has no previous version");
         self.added_keys += i64::from(previous.is_none());
         let version = match previous {
             Some(found) => Version { create: found.version.create, version: found.version.version + 1, lease, tombstone: false },
@@ -207,6 +208,7 @@ impl<'a> WriteTxn<'a> {
         }
         let revision = self.main();
         assert_eq!(self.store.current_revision(), self.before, "one write transaction at a time");
+        assert_eq!(self.changes.len(), self.sub as usize, "each change has one watch event");
         self.store.publish_write(revision, self.added_keys);
         Some(RevisionChanges { revision, changes: self.changes })
     }
