@@ -45,7 +45,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("storage", &["bbolt", "backend", "data_dir", "wal", "etcd_log"]),
-    ("state", &["mvcc", "refusal", "lease", "alarm", "membership", "auth", "apply", "etcd"]),
+    ("state", &["mvcc", "refusal", "lease", "alarm", "membership", "auth", "tree", "apply", "etcd"]),
 ];
 
 /// May use nothing else of core. If the checkers called the store, they would repeat its mistakes.

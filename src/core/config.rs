@@ -140,6 +140,8 @@ pub struct ServerConfig {
     pub cors: Vec<String>,
     /// Serve the client API as JSON over HTTP.
     pub json_gateway: bool,
+    /// Serve the HTTP keys API.
+    pub http_keys: bool,
     pub advertise_client_urls: Vec<String>,
     pub initial_advertise_peer_urls: Vec<String>,
     /// While the other members are still to be discovered, this lists only this member.
@@ -254,6 +256,7 @@ impl Default for ServerConfig {
             host_whitelist: Vec::new(),
             cors: Vec::new(),
             json_gateway: true,
+            http_keys: true,
             advertise_client_urls: vec!["http://localhost:2379".into()],
             initial_advertise_peer_urls: vec!["http://localhost:2380".into()],
             initial_cluster: vec![InitialMember { name: "default".into(), peer_urls: vec!["http://localhost:2380".into()] }],

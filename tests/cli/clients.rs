@@ -13,6 +13,7 @@
 //! The last two exist only in [`secured`], which runs the same clients with a user over mutual TLS.
 //! A test fails if its toolchain is missing. `--skip java_client` leaves the tests of Java out.
 
+mod over_http;
 pub mod programs;
 mod secured;
 

@@ -51,3 +51,4 @@ mod serve_settings;
 mod serving;
 mod snapshots;
 mod tls;
+mod v2;

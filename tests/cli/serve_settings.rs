@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 
 /// All flags of etcd 3.7 with their defaults. Tools pass them explicitly.
-pub const DEFAULTS: [(&str, &str); 116] = [
+pub const DEFAULTS: [(&str, &str); 117] = [
     ("name", "default"),
     ("data-dir", ""),
     ("wal-dir", ""),
@@ -37,6 +37,7 @@ pub const DEFAULTS: [(&str, &str); 116] = [
     ("socket-reuse-port", "false"),
     ("socket-reuse-address", "false"),
     ("enable-grpc-gateway", "true"),
+    ("enable-v2", "true"),
     ("raft-read-timeout", "5s"),
     ("raft-write-timeout", "5s"),
     ("feature-gates", ""),

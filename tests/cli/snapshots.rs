@@ -31,7 +31,7 @@ pub fn make_dir(command: &[&str], member: &Member) {
 }
 
 /// Starts a new cluster of this size from a snapshot.
-async fn restored(snapshot: &Path, size: usize) -> Cluster {
+pub async fn restored(snapshot: &Path, size: usize) -> Cluster {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), size, &[]);
     let command = ["etcdutl", "snapshot", "restore", snapshot.to_str().unwrap()];
     cluster.members.iter().for_each(|member| make_dir(&command, member));

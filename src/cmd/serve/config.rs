@@ -173,6 +173,7 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
         host_whitelist: names_or_all(settings, "host-whitelist"),
         cors: names_or_all(settings, "cors"),
         json_gateway: settings.bool("enable-grpc-gateway"),
+        http_keys: settings.bool("enable-v2"),
         data_dir: data_dir(settings, &name),
         wal_dir: Some(settings.text("wal-dir")).filter(|dir| !dir.is_empty()).map(PathBuf::from),
         listen_client: listen(settings, "listen-client-urls", true)?,
@@ -478,7 +479,7 @@ mod tests {
         let args: Vec<OsString> =
             super::super::flags::shown().map(|flag| format!("--{}={}", flag.name, flag.default).into()).collect();
         let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
-        assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 116);
+        assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 117);
         assert_eq!(format!("{:?}", plan.server), format!("{:?}", ServerConfig::default()));
         assert_eq!(plan.warnings, ["--max-snapshots is deprecated", "--v2-deprecation is deprecated"]);
     }

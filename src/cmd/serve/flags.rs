@@ -1,4 +1,4 @@
-//! All flags of the server: the 113 of etcd 3.7, three of our own (`audit-log`,
+//! All flags of the server: the 113 of etcd 3.7, four of our own (`audit-log`, `enable-v2`,
 //! `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and ignores.
 //!
 //! Each flag is defined once, here. It then exists on the command line, as an environment variable,
@@ -91,6 +91,7 @@ const MEMBER: &[Flag] = &[
         .at(&["socket-options", "reuse-address"])
         .no_effect("listeners always set SO_REUSEADDR"),
     Flag::new("enable-grpc-gateway", Kind::Bool, "true", "Serve the JSON API under /v3/"),
+    Flag::new("enable-v2", Kind::Bool, "true", "Serve the HTTP keys API under /v2/"),
     Flag::new("raft-read-timeout", Kind::Duration, "5s", "Limit the wait for bytes of another member")
         .not_in_file()
         .no_effect(LINKS_WATCH_THEMSELVES),
@@ -196,7 +197,7 @@ const CLUSTERING: &[Flag] = &[
         "write-only",
         "Choose what to do with data of the v2 API (deprecated)",
     )
-    .no_effect("there is no v2 API here"),
+    .no_effect("the v2 API has no separate data here"),
 ];
 
 const CALLS_NO_CLIENT_PORT: &str = "this server never calls its own client port";
@@ -381,7 +382,7 @@ mod tests {
 
     #[test]
     fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 3);
+        assert_eq!(shown().count(), 113 + 4);
         assert_eq!(IGNORED.len(), 15);
         assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 3);
     }

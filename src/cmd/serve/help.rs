@@ -95,6 +95,6 @@ mod tests {
     fn clap_command_is_valid_and_complete() {
         let command = command();
         command.clone().debug_assert();
-        assert_eq!(command.get_arguments().filter(|arg| arg.get_id() != "help").count(), 116);
+        assert_eq!(command.get_arguments().filter(|arg| arg.get_id() != "help").count(), 117);
     }
 }

@@ -53,7 +53,7 @@ pub async fn propose<Q>(
         // Cheap: keys and values are shared.
         let outcome = server.propose_for(&caller.author, command.clone()).await;
         let (change, verdict) = match &outcome {
-            Ok(Ok(reply)) => (Change::done(&command, reply), "ok".into()),
+            Ok(Ok(reply)) => (Change::done(&command, reply), verdict_of(reply)),
             Ok(Err(refusal)) => (Change::of_command(&command), ApiError::from(*refusal).code_and_text().1.into()),
             Err(unavailable) => (Change::of_command(&command), unknown_outcome(*unavailable)),
         };
@@ -63,6 +63,14 @@ pub async fn propose<Q>(
         outcome
     };
     Ok(tokio::spawn(proposing).await.unwrap_or(Err(Unavailable::StoppedInProgress))?)
+}
+
+/// Text in the audit log for a command with a reply.
+fn verdict_of(reply: &Reply) -> Cow<'static, str> {
+    match reply {
+        Reply::Tree(reply) => reply.result.as_ref().map_or_else(|refusal| refusal.problem.to_string().into(), |_| "ok".into()),
+        _ => "ok".into(),
+    }
 }
 
 /// Text in the audit log for a command without a result. Most of these may still be applied.

@@ -37,6 +37,8 @@ pub struct RequestCredentials {
     /// Common name of the client's certificate, if one was required and verified. May be empty.
     certificate_name: Option<Arc<str>>,
     from_gateway: bool,
+    /// The user, if the HTTP keys API has identified it.
+    verified: Option<Arc<Author>>,
 }
 
 impl RequestCredentials {
@@ -61,7 +63,13 @@ impl RequestCredentials {
             connection: extensions.get::<Arc<ConnectionInfo>>().cloned(),
             certificate_name: certificate.map(|certificate| Arc::clone(&certificate.common_name)),
             from_gateway: headers.contains_key(GATEWAY_METADATA),
+            verified: None,
         }
+    }
+
+    /// Returns credentials that identify `author` without a further check.
+    pub fn verified_as(self, author: Author) -> Self {
+        Self { verified: Some(Arc::new(author)), ..self }
     }
 
     /// Identifies the user. The caller has no name if there are no credentials.
@@ -73,7 +81,10 @@ impl RequestCredentials {
             token: self.token.as_deref(),
             certificate_name: self.certificate_name.as_deref().filter(|_| !self.from_gateway),
         };
-        let author = server.identify(credentials).await?;
+        let author = match &self.verified {
+            Some(author) => Author::clone(author),
+            None => server.identify(credentials).await?,
+        };
         Ok(Caller { author, ..self.anonymous_caller(server) })
     }
 

@@ -3,6 +3,7 @@
 //! | path | service |
 //! |---|---|
 //! | `/v3/`, `/v3beta/`, `/openapi.json` | [`gateway`](super::gateway): the client API as JSON |
+//! | `/v2/` | [`v2`](super::v2): the HTTP keys API |
 //! | other | [`HttpService`]: health, metrics and versions |
 
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use http::{
     header::{ORIGIN, UPGRADE},
 };
 
-use super::gateway::Gateway;
+use super::{gateway::Gateway, v2::KeysApi};
 use crate::core::transport::{
     http::{Body, HttpHandler, HttpService, failure},
     listener::BoxError,
@@ -26,6 +27,8 @@ pub struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
     pub gateway: Option<Gateway>,
+    /// `None` in the same cases.
+    pub keys: Option<Arc<KeysApi>>,
     pub origins: Arc<AllowedOrigins>,
 }
 
@@ -35,14 +38,18 @@ where
 {
     async fn handle(self, request: Request<B>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
+        let keys = self.keys.filter(|_| KeysApi::serves(request.uri().path()));
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The headers say so.
             Response::new(Body::Left(Default::default()))
-        } else if (request.headers().contains_key(UPGRADE) || Gateway::serves(request.uri().path()))
+        } else if (request.headers().contains_key(UPGRADE) || keys.is_some() || Gateway::serves(request.uri().path()))
             && !self.origins.allow(request.headers())
         {
             // Browsers send WebSockets and simple requests without asking first.
             failure(StatusCode::FORBIDDEN, "scripts of this web page may not use the server; see --cors")
+        } else if let Some(keys) = keys {
+            // In a box, so that other requests do not need space for it.
+            Box::pin(keys.answer(request)).await
         } else {
             match self.gateway {
                 Some(gateway) if Gateway::serves(request.uri().path()) => gateway.answer(request).await,

@@ -19,7 +19,7 @@
 //!   without decoding them.
 //!
 //! [`http_router`] passes HTTP requests that are not gRPC to their service. [`gateway`] serves the same
-//! API as JSON.
+//! API as JSON. [`v2`] serves the keys as files and directories.
 //!
 //! [`health`] provides the data for the HTTP health checks and metrics in
 //! [`transport::http`](super::transport::http).
@@ -53,6 +53,7 @@ pub mod reflection;
 pub mod router;
 mod snapshot;
 mod unary;
+pub mod v2;
 pub mod validate;
 pub mod watch;
 pub mod watch_access;

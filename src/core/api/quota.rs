@@ -17,7 +17,7 @@ use crate::core::{
 /// Cost of a lease. Source: etcd.
 pub const LEASE_COST_BYTES: usize = 64;
 /// Cost of a put besides its key and value. Source: etcd.
-const PUT_COST_BYTES: usize = 256;
+pub const PUT_COST_BYTES: usize = 256;
 
 /// Checks that the quota has space for `cost` bytes. If not, raises the NOSPACE alarm for this
 /// member.

@@ -167,6 +167,20 @@ impl ServerHandle {
         Err(AuthRefusal::OldRevision.into())
     }
 
+    /// Checks a password for a single request, against the users that this member has applied. Issues
+    /// no token.
+    ///
+    /// # Errors
+    /// As [`Self::authenticate`].
+    pub async fn verify_password(&self, login: Login) -> Result<Author, LoginError> {
+        let Login { name, password, source } = login;
+        let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
+        let (claimed, revision) = self.stored_password(&name)?;
+        let is_right =
+            self.with_hash_timeout(self.auth().passwords.is_right(self.clock(), &login_key, &password, claimed)).await?;
+        if is_right { Ok(Author { user: name, revision }) } else { Err(AuthRefusal::AuthFailed.into()) }
+    }
+
     /// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
     /// it was read.
     fn stored_password(&self, name: &str) -> Result<(Option<StoredUser>, u64), AuthRefusal> {

@@ -64,8 +64,9 @@ impl AppliedLog {
             // An expiry that an earlier leader proposed has no effect.
             Command::LeaseExpire(expiry) if expiry.term == entry.term => LoggedCommand::LeaseEnds(expiry.id),
             Command::Auth(change) => self.auth_decision(change, entry.index),
-            // There are no migrations in the simulator.
+            // There are no migrations and no HTTP requests in the simulator.
             Command::Migration(_)
+            | Command::Tree(_)
             | Command::LeaseExpire(_)
             | Command::LeaseCheckpoint(_)
             | Command::Alarm(_)

@@ -30,6 +30,7 @@ use crate::core::{
         migration::MigrationService,
         reflection::ReflectionService,
         router::GrpcRouter,
+        v2::KeysApi,
         watch::{WatchOptions, WatchService},
     },
     config::{ListenUrl, ServerConfig},
@@ -119,6 +120,7 @@ impl BoundPorts {
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
             gateway: None,
+            keys: None,
             origins: Arc::new(AllowedOrigins::new(&config.cors)),
         };
         let serve = |listener, serves, http: &HttpRouter| {
@@ -129,6 +131,9 @@ impl BoundPorts {
             serving.clients.spawn_on(serve(listener, Serves::Http, &http), clients.handle());
         }
         http.gateway = config.json_gateway.then(|| Gateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
+        let keys = KeysApi::new(member.server().clone(), Arc::clone(&connections.unfinished), stop.clone());
+        clients.spawn(Arc::clone(&keys).run());
+        http.keys = config.http_keys.then_some(keys);
         for (listener, serves) in self.clients {
             let (service, mut ready, stop) = (serve(listener, serves, &http), ready.clone(), stop.clone());
             let when_ready = async move {

@@ -27,10 +27,10 @@ use tokio::{
 };
 
 /// Far above the time for any request here.
-const WITHIN: Duration = Duration::from_secs(30);
+pub const WITHIN: Duration = Duration::from_secs(30);
 
 /// Sends a request on a new connection, and waits for the head of the response.
-async fn send<B>(endpoint: &str, request: Request<B>) -> Response<Incoming>
+pub async fn send<B>(endpoint: &str, request: Request<B>) -> Response<Incoming>
 where
     B: hyper::body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
 {
@@ -55,11 +55,11 @@ fn post(path: &str, headers: &[(&str, &str)], body: impl Into<Bytes>) -> Request
 }
 
 /// Sends JSON, and returns the status and the JSON of the response.
-async fn call(endpoint: &str, path: &str, headers: &[(&str, &str)], body: &Value) -> (u16, Value) {
+pub async fn call(endpoint: &str, path: &str, headers: &[(&str, &str)], body: &Value) -> (u16, Value) {
     read(send(endpoint, post(path, headers, body.to_string())).await).await
 }
 
-async fn read(response: Response<Incoming>) -> (u16, Value) {
+pub async fn read(response: Response<Incoming>) -> (u16, Value) {
     let status = response.status().as_u16();
     let body =
         timeout(WITHIN, response.into_body().collect()).await.expect("a body in time").expect("a complete body").to_bytes();

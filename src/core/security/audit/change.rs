@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::core::state::{
     apply::{Command, OpReply, Reply, TxnReply},
     auth::AuthCommand,
+    tree::{TreeReply, TreeWrite, path},
 };
 
 /// Characters of a login name that are logged; clients may send names of any length.
@@ -92,6 +93,7 @@ impl Change {
                 change.add_txn(txn);
                 change
             }
+            Command::Tree(write) => Self::of_tree(write, &write.path, write.recursive),
             Command::Compact(compact) => Self::of("compact", compact.revision.to_string()),
             Command::LeaseGrant(grant) => Self::of("lease grant", lease(grant.id)),
             Command::LeaseRevoke(revoke) => Self::of("lease revoke", lease(revoke.id)),
@@ -131,6 +133,7 @@ impl Change {
                 change.add_applied_txn(txn, reply);
                 change
             }
+            (Command::Tree(write), Reply::Tree(reply)) => return Some(Self::of_applied_tree(write, reply)),
             _ => Self::of_command(command)?,
         };
         change.revision = match reply {
@@ -149,6 +152,25 @@ impl Change {
             _ => {}
         }
         Some(change)
+    }
+
+    fn of_tree(write: &TreeWrite, path: &[u8], is_directory: bool) -> Self {
+        let action = write.action();
+        let mut change = Self::of_keys(if action.deletes() { "delete" } else { "put" }, path, &[]);
+        if action.deletes() && is_directory {
+            let (key, range_end) = path::range_below(path);
+            change.add("delete", &key, &range_end);
+        }
+        change.detail(format!("v2 {}", action.name()))
+    }
+
+    fn of_applied_tree(write: &TreeWrite, reply: &TreeReply) -> Self {
+        match &reply.result {
+            Ok(event) => {
+                Self { revision: Some(reply.revision), ..Self::of_tree(write, &event.node.path, event.node.is_directory) }
+            }
+            Err(_) => Self::of_tree(write, &write.path, write.recursive),
+        }
     }
 
     fn of_auth(command: &AuthCommand) -> Option<Self> {

@@ -103,7 +103,8 @@ pub fn certificate_text(error: &CertificateError) -> String {
 }
 
 /// Replaces long lists of object identifiers.
-const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
+const UNIMPLEMENTED: &str =
+    "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
 
 /// Describes errors that rustls has no type for. Most concern certificates that were made by hand.
 fn webpki_text(error: &webpki::Error) -> String {

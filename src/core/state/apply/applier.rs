@@ -18,13 +18,14 @@ use super::{
         membership::{Member, MemberChange, Operation},
         mvcc::{RevisionChanges, WriteTxn, WriterDisk},
         refusal::Refusal,
+        tree::TreeWrite,
     },
     command::{Command, Proposal, UnknownCommand},
     kv, migration,
     outcome::{Applied, Effect, OpReply, Reply},
     reads::Reads,
     shared_state::SharedState,
-    txn,
+    tree, txn,
 };
 use crate::core::{
     raft::{AppliedState, Committed, Configuration, EntryKind, MembershipChange},
@@ -180,6 +181,7 @@ impl Applier {
                 Ok(Applied::op(OpReply::Delete(reply), reads, txn.end()))
             }
             Command::Txn(request) => self.txn(request, reads),
+            Command::Tree(write) => self.tree(write, author, reads),
             Command::Compact(request) => Ok(self.compact(request)),
             Command::LeaseGrant(request) => Ok(self.lease_grant(request)),
             Command::LeaseRevoke(request) => self.lease_revoke(request.id),
@@ -232,6 +234,7 @@ impl Applier {
             Command::Put(_)
                 | Command::DeleteRange(_)
                 | Command::Txn(_)
+                | Command::Tree(_)
                 | Command::Compact(_)
                 | Command::LeaseGrant(_)
                 | Command::LeaseRevoke(_)
@@ -244,6 +247,7 @@ impl Applier {
         let grows = match command {
             Command::Put(_) | Command::LeaseGrant(_) => true,
             Command::Txn(request) => txn_puts(request),
+            Command::Tree(write) => write.action().stores(),
             _ => migration::adds_data(command),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
@@ -259,6 +263,7 @@ impl Applier {
             Command::Put(_)
             | Command::DeleteRange(_)
             | Command::Txn(_)
+            | Command::Tree(_)
             | Command::Compact(_)
             | Command::LeaseGrant(_)
             | Command::LeaseRevoke(_)
@@ -292,6 +297,17 @@ impl Applier {
         };
         let reply = txn::run_txn(&mut txn, &mut lessor, request, &checked, reads)?;
         Ok(Applied::op(OpReply::Txn(reply), reads, txn.end()))
+    }
+
+    fn tree(&mut self, write: &TreeWrite, author: &Author, reads: &mut Reads) -> Result<Applied, Fault> {
+        let scope = match write.scope(&self.state.auth.read(), author) {
+            Ok(scope) => scope,
+            Err(refusal) => return Ok(Applied::refused(refusal.into())),
+        };
+        let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        let mut lessor = self.state.lessor.write();
+        let reply = Reply::Tree(Box::new(tree::write(&mut txn, &mut lessor, write, scope, reads)?));
+        Ok(Applied { read_bytes: reads.bytes(), changes: txn.end(), ..Applied::done(reply, Vec::new()) })
     }
 
     fn compact(&self, request: &CompactionRequest) -> Applied {

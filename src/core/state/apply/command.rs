@@ -21,7 +21,10 @@ use quorate_proto::{
     migration::Step,
 };
 
-use super::super::auth::{AuthCommand, Author};
+use super::super::{
+    auth::{AuthCommand, Author},
+    tree::TreeWrite,
+};
 
 /// A replicated command with its origin.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,6 +57,8 @@ pub enum Command {
     Auth(AuthCommand),
     /// A step of a live migration from another cluster.
     Migration(Step),
+    /// A write of the HTTP keys API.
+    Tree(Box<TreeWrite>),
 }
 
 /// Expires a lease, on behalf of the leader of `term`. An entry in another term has no effect: a
@@ -93,6 +98,7 @@ impl Command {
             Self::LeaseExpire(_) => 20_002,
             Self::ClusterOrigin(_) => 20_005,
             Self::Migration(_) => 20_006,
+            Self::Tree(_) => 20_007,
             Self::Auth(command) => auth_tag(command),
         }
     }
@@ -113,6 +119,7 @@ impl Command {
             Self::LeaseExpire(m) => Message::encoded_len(m),
             Self::ClusterOrigin(m) => Message::encoded_len(m),
             Self::Migration(m) => Message::encoded_len(m),
+            Self::Tree(m) => Message::encoded_len(m),
             Self::Auth(command) => auth_body(command).encoded_len(),
         }
     }
@@ -133,6 +140,7 @@ impl Command {
             Self::LeaseExpire(m) => m.encode_raw(out),
             Self::ClusterOrigin(m) => m.encode_raw(out),
             Self::Migration(m) => m.encode_raw(out),
+            Self::Tree(m) => m.encode_raw(out),
             Self::Auth(command) => auth_body(command).encode_to(out),
         }
     }
@@ -153,6 +161,7 @@ impl Command {
             20_002 => Self::LeaseExpire(LeaseExpiry::decode(body)?),
             20_005 => Self::ClusterOrigin(ClusterOrigin::decode(body)?),
             20_006 => Self::Migration(Step::decode(body)?),
+            20_007 => Self::Tree(Message::decode(body)?),
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
     }

@@ -25,6 +25,7 @@ mod row_tests;
 #[cfg(test)]
 mod script_tests;
 mod shared_state;
+mod tree;
 mod txn;
 
 pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied};

@@ -8,6 +8,7 @@ use super::super::{
     alarm::AlarmKind,
     mvcc::{KvList, RevisionChanges},
     refusal::Refusal,
+    tree::TreeReply,
 };
 use crate::core::raft::Configuration;
 
@@ -65,6 +66,7 @@ pub enum Reply {
     },
     /// The state of a live migration after a step.
     Migration(Box<State>),
+    Tree(Box<TreeReply>),
     Done,
 }
 

@@ -73,6 +73,17 @@ impl Reads {
         Ok(None)
     }
 
+    /// Returns whether the reply may keep `bytes` that were read for the write itself.
+    pub fn admit(&mut self, bytes: usize) -> bool {
+        let Some(budget) = &mut self.left else { return false };
+        if budget.take_bytes(bytes) {
+            self.bytes += bytes;
+            return true;
+        }
+        self.cut();
+        false
+    }
+
     fn cut(&mut self) {
         self.left = None;
         self.is_incomplete = true;

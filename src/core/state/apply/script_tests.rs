@@ -162,6 +162,7 @@ impl World {
         self.applier.end_batch();
         match outcome {
             Ok(Reply::Op(op)) => show_op(&op, 2, out),
+            Ok(Reply::Tree(reply)) => writeln!(out, "  {reply:?}").unwrap(),
             Ok(Reply::Migration(state)) => writeln!(out, "  {}", steps::show(&state)).unwrap(),
             Ok(reply) => writeln!(out, "  {reply:?}").unwrap(),
             Err(refusal) => writeln!(out, "  refused: {refusal:?} ({refusal})").unwrap(),

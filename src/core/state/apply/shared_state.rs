@@ -47,7 +47,7 @@ impl SharedState {
             Command::Txn(txn) => auth.check_txn(author, txn, &self.lessor.read())?,
             Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &self.lessor.read())?,
             Command::Migration(_) => auth.check_root(author)?,
-            // Changes of users and roles are checked when they are applied.
+            // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
         }
         Ok(())

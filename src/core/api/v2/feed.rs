@@ -1,0 +1,188 @@
+//! Notifies waits of the revisions that may have an event for them.
+//!
+//! One task reads each new revision once, and looks up the waits by path. It runs only while there are
+//! waits. The watch hub does not fit here: a wait needs several ranges of keys in one order.
+//!
+//! A subscription gets every such revision in order, or it ends. It ends when its queue is full, and
+//! when a compaction removes a revision that the task has not read.
+
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message;
+use tokio::sync::mpsc;
+
+use super::read_current;
+use crate::core::{
+    api::blocking::run_blocking,
+    revision::Revision,
+    server::ServerHandle,
+    state::{
+        mvcc::{View, key_in, value_of},
+        tree::{
+            path,
+            records::{LAST_WRITE, LastWrite},
+        },
+    },
+    storage::backend::BackendError,
+};
+
+/// Revisions that may be queued for one wait.
+const QUEUED_MAX: usize = 1000;
+/// Pause after each read, so that a busy store is read in batches.
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// All waits of this member.
+pub struct Feed {
+    server: ServerHandle,
+    table: Mutex<Table>,
+}
+
+/// The path of a wait, whether it is recursive, and a unique number.
+type Key = (Bytes, bool, u64);
+
+#[derive(Default)]
+struct Table {
+    subscribers: BTreeMap<Key, Subscriber>,
+    next_number: u64,
+    is_running: bool,
+}
+
+struct Subscriber {
+    queue: mpsc::Sender<i64>,
+    /// It needs no revision up to this one.
+    notified: i64,
+}
+
+/// The revisions for one wait.
+pub struct Subscription {
+    /// The current revision when it began. It gets the later ones.
+    pub began_at: i64,
+    pub revisions: mpsc::Receiver<i64>,
+    feed: Arc<Feed>,
+    key: Key,
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.feed.table.lock().subscribers.remove(&self.key);
+    }
+}
+
+impl Feed {
+    pub fn new(server: ServerHandle) -> Arc<Self> {
+        Arc::new(Self { server, table: Mutex::default() })
+    }
+
+    /// Returns the number of waits.
+    pub fn subscribers(&self) -> usize {
+        self.table.lock().subscribers.len()
+    }
+
+    /// Subscribes to new revisions, but to none before `from`.
+    pub fn subscribe(self: &Arc<Self>, path: Bytes, recursive: bool, from: i64) -> Subscription {
+        let (queue, revisions) = mpsc::channel(QUEUED_MAX);
+        let mut table = self.table.lock();
+        // Read under the lock, so the task finds the subscriber for each later revision.
+        let began_at = self.server.store().current_revision();
+        let key = (path, recursive, table.next_number);
+        table.next_number += 1;
+        table.subscribers.insert(key.clone(), Subscriber { queue, notified: began_at.max(from - 1) });
+        if !std::mem::replace(&mut table.is_running, true) {
+            tokio::spawn(Arc::clone(self).run(began_at + 1));
+        }
+        Subscription { began_at, revisions, feed: Arc::clone(self), key }
+    }
+
+    async fn run(self: Arc<Self>, mut next: i64) {
+        let (store, progress) = (self.server.store(), self.server.progress());
+        while self.continues() {
+            let applied = progress.index();
+            if store.current_revision() < next {
+                progress.reached(applied + 1).await;
+                continue;
+            }
+            let feed = Arc::clone(&self);
+            match run_blocking(move || read_current(&feed.server, |view| feed.read(view, next))).await {
+                Ok((true, revision)) => next = revision + 1,
+                _ => {
+                    let mut table = self.table.lock();
+                    table.subscribers.clear();
+                    next = store.current_revision() + 1;
+                }
+            }
+            self.server.clock().sleep(PAUSE).await;
+        }
+    }
+
+    fn continues(&self) -> bool {
+        let mut table = self.table.lock();
+        table.is_running = !table.subscribers.is_empty();
+        table.is_running
+    }
+
+    /// Notifies the subscribers of the revisions from `next` on. Returns false if some are compacted.
+    fn read(&self, view: &View, next: i64) -> Result<bool, BackendError> {
+        // A later compaction does not affect a disk that is open.
+        view.disk()?;
+        if next < self.server.store().compact_revision() {
+            return Ok(false);
+        }
+        // The keys of a revision often have the same directory. Its waits are notified once.
+        let mut last_directory = (0, Bytes::new());
+        view.records(Revision::new(next, 0), |revision, _, record| {
+            let key = key_in(record).unwrap_or_default();
+            if key == LAST_WRITE {
+                let write = LastWrite::decode(value_of(record, revision)?).unwrap_or_default();
+                self.table.lock().notify_of_write(&write, revision.main);
+            } else if path::is_valid(key) {
+                let (file, mut table) = (Bytes::copy_from_slice(key), self.table.lock());
+                let directory = (revision.main, path::parents(&file).last().unwrap_or_default());
+                table.notify_at(&file, revision.main);
+                if directory != last_directory {
+                    table.notify_above(&file, revision.main);
+                    last_directory = directory;
+                }
+            }
+            Ok(true)
+        })?;
+        Ok(true)
+    }
+}
+
+impl Table {
+    fn notify_of_write(&mut self, write: &LastWrite, revision: i64) {
+        // Files are found by their own keys.
+        if !write.is_directory || !path::is_valid(&write.path) {
+            return;
+        }
+        self.notify_at(&write.path, revision);
+        self.notify_above(&write.path, revision);
+        if write.action().deletes() {
+            let (start, end) = path::range_below(&write.path);
+            self.notify((start, false, 0)..(end, false, 0), revision);
+        }
+    }
+
+    fn notify_at(&mut self, path: &Bytes, revision: i64) {
+        self.notify((path.clone(), false, 0)..(path.clone(), true, u64::MAX), revision);
+    }
+
+    /// Notifies the recursive waits for the parents of a path.
+    fn notify_above(&mut self, path: &Bytes, revision: i64) {
+        for parent in path::parents(path).chain([Bytes::new()]) {
+            self.notify((parent.clone(), true, 0)..(parent, true, u64::MAX), revision);
+        }
+    }
+
+    /// Queues a revision for these subscribers. Removes those whose queue is full.
+    fn notify(&mut self, keys: Range<Key>, revision: i64) {
+        let overflows = |_: &Key, subscriber: &mut Subscriber| {
+            let is_new = revision > subscriber.notified;
+            subscriber.notified = subscriber.notified.max(revision);
+            is_new && subscriber.queue.try_send(revision).is_err()
+        };
+        self.subscribers.extract_if(keys, overflows).for_each(drop);
+    }
+}

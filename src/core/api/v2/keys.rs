@@ -1,0 +1,162 @@
+//! Serves `/v2/keys`: reads and writes.
+
+use bytes::Bytes;
+use http::StatusCode;
+use serde_json::json;
+
+use super::{
+    Answer, Call, KeysApi,
+    error::{Error, Invalid},
+    login::users_version,
+    parameters::Parameters,
+    read_current, response, wait,
+};
+use crate::core::{
+    api::{
+        audited,
+        blocking::run_blocking,
+        credentials::RequestCredentials,
+        error::{ApiError, unexpected_reply},
+        quota::{PUT_COST_BYTES, check_space},
+    },
+    server::{ReadShare, ServerHandle},
+    state::{
+        apply::{Command, Reply},
+        tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
+    },
+    storage::backend::BackendError,
+};
+
+/// Bytes of a listing. A larger one is refused.
+const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Serves a request for a key.
+pub async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
+    let parameters = Parameters::parse(call)?;
+    let action = parameters.action(&call.head.method);
+    if api.server.is_learner() && (action != Action::Get || parameters.quorum || parameters.wait) {
+        return Err(ApiError::NotForLearner.into());
+    }
+    let answer = match action {
+        Action::Get if parameters.wait && !parameters.quorum => return wait::serve(api, call, &parameters, credentials).await,
+        Action::Get => get(&api.server, call, &parameters, credentials).await,
+        _ => write(&api.server, call, &parameters, credentials).await,
+    };
+    api.stats.count(action, answer.is_ok());
+    answer
+}
+
+async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+    let write = parameters.write(call, server.clock().unix_millis());
+    let TreeReply { revision, result, is_incomplete } = propose(server, credentials, write).await?;
+    let mut event = result.map_err(|refusal| Error::refused(refusal, revision))?;
+    let status = if event.previous.is_none() { StatusCode::CREATED } else { StatusCode::OK };
+    if parameters.no_value_on_success && event.action.stores() {
+        return Ok(response::success(server, status, revision, response::json_line(&json!({"action": event.action.name()}))));
+    }
+    if is_incomplete {
+        let cause = "the request was carried out, but there is no memory for its response";
+        return Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, cause));
+    }
+    let mut author = credentials.caller(server).await?.author;
+    let readable = {
+        let auth = server.state().auth.read();
+        author.revision = auth.revision();
+        Scope::for_reading(&auth, &author, &call.path)
+    };
+    event.previous.take_if(|node| !readable.is_ok_and(|scope| scope.permits(&node.path, node.is_directory)));
+    Ok(response::success(server, status, revision, response::event_line(server, &event)))
+}
+
+async fn propose(server: &ServerHandle, credentials: &RequestCredentials, write: TreeWrite) -> Result<TreeReply, Error> {
+    let check = async |write: &TreeWrite| {
+        // Apply checks this again. Here it keeps clients without permission from filling the log.
+        let caller = credentials.authorize(server, |auth, author| write.scope(auth, author).map(drop)).await?;
+        check_space(server, cost(write)).await?;
+        server.admit_short_read().await?;
+        Ok(caller)
+    };
+    match audited::propose(server, credentials, write, check, |write| Command::Tree(Box::new(write))).await?? {
+        Reply::Tree(reply) => Ok(*reply),
+        reply => Err(unexpected_reply(&reply).into()),
+    }
+}
+
+/// Returns the cost for the quota: the node, its two records, and a record for each parent.
+fn cost(write: &TreeWrite) -> usize {
+    let keys = 3 + path::parents(&write.path).count();
+    if write.action().stores() { write.value.len() + keys * (PUT_COST_BYTES + write.path.len()) } else { 0 }
+}
+
+async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+    if parameters.quorum {
+        server.linearizable().await?;
+    }
+    server.admit_short_read().await?;
+    let author = credentials.caller(server).await?.author;
+    let users = users_version(server);
+    let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;
+    let (body, index) = match read_current(server, |view| Reader { view, scope }.file(&call.path))? {
+        (Some(file), index) => (node_line(server, file), index),
+        (None, _) => {
+            let listing = Listing { server: server.clone(), path: call.path.clone(), recursive: parameters.recursive, scope };
+            listing.read(credentials.reads()).await?
+        }
+    };
+    if server.state().auth.is_enabled() && users != users_version(server) {
+        return Err(Error::denied());
+    }
+    Ok(response::success(server, StatusCode::OK, index, body))
+}
+
+/// A read that may visit many keys.
+#[derive(Clone)]
+struct Listing {
+    server: ServerHandle,
+    path: Bytes,
+    recursive: bool,
+    scope: Scope,
+}
+
+impl Listing {
+    /// Returns the JSON and its index. A large listing reserves memory and is read again.
+    async fn read(&self, share: Option<&ReadShare>) -> Result<(Bytes, i64), Error> {
+        let budget = self.server.response_budget();
+        let turn = self.server.admit_long_read(share).await?;
+        if let (Some(small), _) = self.read_within(budget.large_bytes().min(LISTING_BYTES_MAX), turn).await? {
+            return Ok(small);
+        }
+        let mut reservation = budget.reservation();
+        // Memory for the nodes and for their JSON.
+        if !reservation.try_reserve(2 * LISTING_BYTES_MAX) {
+            self.server.admit_large_response(&mut reservation, share).await?;
+        }
+        let (large, mut reservation) = self.read_within(LISTING_BYTES_MAX, reservation).await?;
+        reservation.end_turn();
+        let cause = format!("the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or use the v3 API");
+        let (body, index) = large.ok_or_else(|| Invalid::Field.because(cause))?;
+        Ok((reservation.hold(body), index))
+    }
+
+    /// Reads on a thread for blocking work. The thread holds `permit`, even if the client disconnects.
+    async fn read_within<P: Send + 'static>(&self, bytes_max: usize, permit: P) -> Result<(Option<(Bytes, i64)>, P), Error> {
+        let this = self.clone();
+        let read =
+            move || Ok((read_current(&this.server, |view| this.json(Reader { view, scope: this.scope }, bytes_max))?, permit));
+        let ((json, index), permit) = run_blocking(read).await?;
+        Ok((json.map_err(|refusal| Error::refused(refusal, index))?.map(|json| (json, index)), permit))
+    }
+
+    /// Returns the response, or `None` if it exceeds `bytes_left`.
+    fn json(&self, tree: Reader<'_>, mut bytes_left: usize) -> Result<Result<Option<Bytes>, TreeRefusal>, BackendError> {
+        let Some(mut node) = tree.node(&self.path)? else { return Ok(Err(tree.why_missing(&self.path)?)) };
+        if node.is_directory {
+            tree.list(&mut node, self.recursive, &mut bytes_left)?;
+        }
+        Ok(Ok((bytes_left > 0).then(|| node_line(&self.server, node))))
+    }
+}
+
+fn node_line(server: &ServerHandle, node: Node) -> Bytes {
+    response::event_line(server, &Event { action: Action::Get, node, previous: None })
+}

@@ -1,0 +1,54 @@
+//! Identifies the user of a request while authentication is on. The first of these counts:
+//!
+//! 1. a name and a password (`Authorization: Basic`)
+//! 2. a token or a client certificate, as in the v3 API
+//! 3. the user [`GUEST`], if it exists
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use http::{header::AUTHORIZATION, request::Parts};
+
+use super::error::{Error, Invalid};
+use crate::core::{
+    api::{audited, credentials::RequestCredentials},
+    security::audit::Change,
+    server::{ServerHandle, login::Login},
+    state::auth::Author,
+};
+
+/// The user and the role for requests without credentials. It is not named `guest`, because a role of
+/// this name may exist for other reasons.
+pub const GUEST: &str = "v2-guest";
+
+/// Returns credentials that name the verified user. A wrong password is written to the audit log.
+pub async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {
+    let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
+    if !server.state().auth.is_enabled() {
+        return Ok(credentials.verified_as(Author::default()));
+    }
+    let author = match basic_credentials(head)? {
+        Some((name, password)) => {
+            let change = Change::login(&name);
+            let verify = async { Ok(server.verify_password(Login { name, password, source: credentials.source() }).await?) };
+            audited::check(server, &credentials, || change, verify).await?
+        }
+        None => credentials.caller(server).await?.author,
+    };
+    let auth = server.state().auth.read();
+    let is_guest = author.is_anonymous() && auth.user(GUEST).is_some_and(|guest| guest.has_no_password());
+    Ok(credentials.verified_as(if is_guest { Author { user: GUEST.to_owned(), revision: auth.revision() } } else { author }))
+}
+
+/// Returns a value that changes whenever permissions may have changed.
+pub fn users_version(server: &ServerHandle) -> (bool, u64) {
+    (server.state().auth.is_enabled(), server.state().auth.revision())
+}
+
+fn basic_credentials(head: &Parts) -> Result<Option<(String, String)>, Error> {
+    let header = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+    let Some((_, encoded)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic")) else { return Ok(None) };
+    let decoded = BASE64_STANDARD.decode(encoded.trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    match decoded.as_ref().and_then(|text| text.split_once(':')) {
+        Some((name, password)) => Ok(Some((name.to_owned(), password.to_owned()))),
+        None => Err(Invalid::Field.because("the Authorization header is not NAME:PASSWORD in base64")),
+    }
+}

@@ -1,0 +1,101 @@
+//! Serves `/v2/stats`: the role of this member, and the requests that it has served since its start.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use http::StatusCode;
+use serde_json::{Map, Value, json};
+
+use super::{Answer, error::Error, response};
+use crate::core::{server::ServerHandle, state::tree::Action};
+
+/// The actions of requests, and the names of their counters.
+const COUNTERS: [(Action, &str); 7] = [
+    (Action::Get, "gets"),
+    (Action::Set, "sets"),
+    (Action::Create, "create"),
+    (Action::Update, "update"),
+    (Action::CompareAndSwap, "compareAndSwap"),
+    (Action::Delete, "delete"),
+    (Action::CompareAndDelete, "compareAndDelete"),
+];
+
+/// Counters and times of this member.
+#[derive(Default)]
+pub struct Stats {
+    started_millis: u64,
+    leader_since_millis: AtomicU64,
+    /// Failures and successes of each action.
+    counts: [[AtomicU64; 2]; Action::Advance as usize + 1],
+}
+
+impl Stats {
+    pub fn new(started_millis: u64) -> Self {
+        Self { started_millis, ..Self::default() }
+    }
+
+    pub fn count(&self, action: Action, succeeded: bool) {
+        self.counter(action, succeeded).fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Records the time of each change of the leader, until consensus stops.
+    pub async fn follow_leaders(&self, server: &ServerHandle) {
+        let mut leadership = server.node().leadership();
+        loop {
+            self.leader_since_millis.store(server.clock().unix_millis(), Ordering::Relaxed);
+            if leadership.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    pub fn serve(&self, server: &ServerHandle, path: &[u8], waits: usize) -> Answer {
+        let body = match path {
+            b"/self" => self.of_member(server),
+            b"/store" => self.of_store(waits),
+            b"/leader" if server.is_leader() => of_leader(server),
+            b"/leader" => return Err(Error::new(StatusCode::FORBIDDEN, "not current leader")),
+            _ => return Ok(response::not_found()),
+        };
+        Ok(response::json(StatusCode::OK, &body))
+    }
+
+    fn of_member(&self, server: &ServerHandle) -> Value {
+        let (id, since) = (server.identity().member_id, self.leader_since_millis.load(Ordering::Relaxed));
+        let name = server.state().members.read().get(id).map(|member| member.name.clone());
+        json!({
+            "name": name.unwrap_or_default(),
+            "id": format!("{id:x}"),
+            "state": if server.is_leader() { "StateLeader" } else { "StateFollower" },
+            "startTime": response::date(self.started_millis),
+            "leaderInfo": {
+                "leader": format!("{:x}", server.node().status().leader),
+                "uptime": format!("{}s", server.clock().unix_millis().saturating_sub(since) / 1000),
+                "startTime": response::date(since),
+            },
+            // Not counted. `/metrics` has the traffic between members.
+            "recvAppendRequestCnt": 0,
+            "sendAppendRequestCnt": 0,
+        })
+    }
+
+    fn of_store(&self, waits: usize) -> Value {
+        let count = |action, succeeded| self.counter(action, succeeded).load(Ordering::Relaxed);
+        let mut body = json!({"expireCount": count(Action::Expire, true), "watchers": waits});
+        for (action, name) in COUNTERS {
+            body[format!("{name}Success")] = count(action, true).into();
+            body[format!("{name}Fail")] = count(action, false).into();
+        }
+        body
+    }
+
+    fn counter(&self, action: Action, succeeded: bool) -> &AtomicU64 {
+        &self.counts[action as usize][usize::from(succeeded)]
+    }
+}
+
+fn of_leader(server: &ServerHandle) -> Value {
+    let id = server.identity().member_id;
+    let others = server.members().into_iter().filter(|member| member.id != id);
+    let followers: Map<_, _> = others.map(|member| (format!("{:x}", member.id), json!({}))).collect();
+    json!({"leader": format!("{id:x}"), "followers": followers})
+}

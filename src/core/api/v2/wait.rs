@@ -1,0 +1,186 @@
+//! Serves `wait=true`: sends the headers at once, and an event when there is one.
+//!
+//! A wait first searches the past revisions from `waitIndex` on. Then it checks each revision that the
+//! [feed](super::feed) reports. It reads an event only when the client has taken the one before. If it
+//! cannot continue without a gap, it sends an error and ends.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use bytes::Bytes;
+use futures_util::stream::unfold;
+use http::StatusCode;
+use http_body::Frame;
+use http_body_util::{BodyExt, StreamBody};
+
+use super::{Answer, Call, KeysApi, error::Error, feed::Subscription, parameters::Parameters, response};
+use crate::core::{
+    api::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault},
+    server::{ServerHandle, Stop},
+    state::{
+        auth::Author,
+        tree::{EventFilter, Scope},
+    },
+    transport::http::Body,
+};
+
+/// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd.
+const HISTORY_REVISIONS: i64 = 1000;
+/// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so
+/// its clients miss events.
+const STREAM_ENDS_AFTER: Duration = Duration::from_secs(1);
+
+/// Begins a wait.
+pub async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+    let server = &api.server;
+    let author = credentials.caller(server).await?.author;
+    let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;
+    let wanted = i64::try_from(parameters.wait_index).unwrap_or(i64::MAX);
+    let subscription = api.feed.subscribe(call.path.clone(), parameters.recursive, wanted);
+    let index = subscription.began_at;
+    let mut wait = Wait {
+        server: server.clone(),
+        credentials: credentials.clone(),
+        user: author.user,
+        filter: EventFilter { path: call.path.clone(), recursive: parameters.recursive, hidden_until: index, scope },
+        is_stream: parameters.stream,
+        next: if wanted == 0 { index + 1 } else { wanted },
+        subscription,
+    };
+    wait.check_permission()?;
+    if wait.next < oldest_revision(server, index) {
+        return Err(wait.history_cleared());
+    }
+    let stage = match wait.first_event(index).await? {
+        Some(line) if !wait.is_stream => return Ok(response::success(server, StatusCode::OK, index, line)),
+        Some(line) => Stage::PastEvent(line),
+        None => Stage::Waiting,
+    };
+    Ok(response::success(server, StatusCode::OK, index, Bytes::new()).map(|_| wait.into_body(stage, api.stop.clone())))
+}
+
+struct Wait {
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    user: String,
+    filter: EventFilter,
+    is_stream: bool,
+    /// The first revision that is not checked yet.
+    next: i64,
+    subscription: Subscription,
+}
+
+/// What the body of a response does next.
+enum Stage {
+    PastEvent(Bytes),
+    Closing,
+    Waiting,
+    Ended,
+}
+
+/// The result of a search in the history.
+enum Search {
+    Found(Bytes),
+    Nothing,
+    Compacted,
+}
+
+impl Wait {
+    /// Returns the body. If the member stops, it ends without an event, and clients ask again.
+    fn into_body(self, stage: Stage, stop: Stop) -> Body {
+        let lines = unfold((self, stage, stop), |(mut wait, stage, stop)| async move {
+            let (line, stage) = tokio::select! {
+                () = stop.wait() => None,
+                step = wait.step(stage) => step,
+            }?;
+            Some((Ok(Frame::data(line)), (wait, stage, stop)))
+        });
+        Body::Right(StreamBody::new(lines).boxed_unsync())
+    }
+
+    async fn step(&mut self, stage: Stage) -> Option<(Bytes, Stage)> {
+        match stage {
+            Stage::PastEvent(line) => Some((line, Stage::Closing)),
+            Stage::Closing => {
+                self.server.clock().sleep(STREAM_ENDS_AFTER).await;
+                None
+            }
+            Stage::Waiting => Some(match self.next_event().await {
+                Ok(line) => (line, if self.is_stream { Stage::Waiting } else { Stage::Ended }),
+                Err(error) => (error.line(), Stage::Ended),
+            }),
+            Stage::Ended => None,
+        }
+    }
+
+    async fn next_event(&mut self) -> Result<Bytes, Error> {
+        while let Some(revision) = self.subscription.revisions.recv().await {
+            self.next = revision;
+            self.check_permission()?;
+            if let Some(line) = self.first_event(revision).await? {
+                return Ok(line);
+            }
+        }
+        Err(self.history_cleared())
+    }
+
+    /// Checks the permissions that the user has now.
+    fn check_permission(&mut self) -> Result<(), Error> {
+        let auth = self.server.state().auth.read();
+        let author = Author { user: self.user.clone(), revision: auth.revision() };
+        let EventFilter { path, recursive, scope, .. } = &mut self.filter;
+        *scope = Scope::for_reading(&auth, &author, path)?;
+        if *recursive && !scope.has_directory(path) { Err(Error::denied()) } else { Ok(()) }
+    }
+
+    /// Returns the first event in the revisions up to `last`.
+    async fn first_event(&mut self, last: i64) -> Result<Option<Bytes>, Error> {
+        let revisions = self.next..=last;
+        if revisions.is_empty() {
+            return Ok(None);
+        }
+        let turn = self.server.admit_long_read(self.credentials.reads()).await?;
+        let (server, filter) = (self.server.clone(), self.filter.clone());
+        let repeats_delete = self.is_stream && last > self.subscription.began_at;
+        let searching = run_blocking(move || {
+            let _turn = turn;
+            search(&server, &filter, revisions, repeats_delete)
+        });
+        let line = match searching.await? {
+            Search::Found(line) => Some(line),
+            Search::Nothing => None,
+            Search::Compacted => return Err(self.history_cleared()),
+        };
+        self.next = last + 1;
+        Ok(line)
+    }
+
+    fn history_cleared(&self) -> Error {
+        let index = self.server.store().current_revision();
+        Error::history_cleared(oldest_revision(&self.server, index), self.next, index)
+    }
+}
+
+fn oldest_revision(server: &ServerHandle, current: i64) -> i64 {
+    (current - HISTORY_REVISIONS + 1).max(server.store().compact_revision())
+}
+
+/// Finds the first event. With `repeats_delete`, the deletion of the watched node is sent twice, as in
+/// the streams of etcd.
+fn search(
+    server: &ServerHandle,
+    filter: &EventFilter,
+    revisions: RangeInclusive<i64>,
+    repeats_delete: bool,
+) -> Result<Search, tonic::Status> {
+    let store = server.store();
+    for revision in revisions {
+        let read = store.read_at(revision, |view| filter.event(store, view)).map_err(|error| read_fault(server, error))?;
+        let Ok((event, _)) = read else { return Ok(Search::Compacted) };
+        if let Some(event) = event {
+            let line = response::event_line(server, &event);
+            let is_repeated = repeats_delete && event.action.deletes() && event.node.path == filter.path;
+            return Ok(Search::Found(if is_repeated { line.repeat(2).into() } else { line }));
+        }
+    }
+    Ok(Search::Nothing)
+}

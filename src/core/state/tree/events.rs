@@ -1,0 +1,139 @@
+//! Derives events from the history of the store, so they are equal on all members and after restarts.
+//!
+//! A revision has at most one event for a wait, because clients continue with the next index.
+//!
+//! | revision | event |
+//! |---|---|
+//! | a write of the tree | as its [`LastWrite`] says |
+//! | a v3 write of one matching key | `set` or `delete` |
+//! | a v3 write of several matching keys | `update` of the watched directory, with these keys as children |
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::{
+    Action, Event, Node, Reader, Scope, path,
+    records::{self, LAST_WRITE, LastWrite},
+};
+use crate::core::{
+    revision::Revision,
+    state::mvcc::{MvccStore, View, key_in},
+    storage::backend::Result,
+};
+
+/// Limits for the children of an event. Above them it has none, and the client must read the directory.
+const CHILDREN_MAX: usize = 1000;
+const CHILDREN_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Selects the events for a wait.
+#[derive(Clone)]
+pub struct EventFilter {
+    pub path: Bytes,
+    pub recursive: bool,
+    /// Hidden nodes match up to this revision. etcd shows them in past events only.
+    pub hidden_until: i64,
+    pub scope: Scope,
+}
+
+impl EventFilter {
+    /// Returns the event of the view's revision, if it matches.
+    pub fn event(&self, store: &MvccStore, view: &View) -> Result<Option<Event>> {
+        let revision = view.upper().main;
+        let found = records::find(view, &LAST_WRITE.into())?.filter(|found| found.revision.main == revision);
+        match found.map(|found| records::decode(view, &found)).transpose()?.flatten() {
+            Some(write) => self.of_tree_write(store, view, &write),
+            None => self.of_v3_write(store, view),
+        }
+    }
+
+    fn of_tree_write(&self, store: &MvccStore, view: &View, write: &LastWrite) -> Result<Option<Event>> {
+        let (action, revision) = (write.action(), view.upper().main);
+        if !write.is_event {
+            return Ok(None);
+        }
+        if self.matches(&write.path, revision) {
+            // A directory can replace a file. A user who sees only the file sees a deletion.
+            if !self.scope.permits(&write.path, write.is_directory) {
+                return self.of_v3_write(store, view);
+            }
+            return self.describe(store, view, action, &write.path, write.is_directory).map(Some);
+        }
+        if !(action.deletes() && write.is_directory && path::is_below(&self.path, &write.path)) {
+            return Ok(None);
+        }
+        if self.scope.has_directory(&write.path) {
+            return self.describe(store, view, action, &write.path, true).map(Some);
+        }
+        // The user may not see the deleted parent, so the event names the watched node.
+        match self.read_before(store, revision, |tree| tree.node(&self.path))? {
+            Some(node) => Ok(Some(Event { action, node: node.deleted(revision), previous: Some(node) })),
+            None => self.of_v3_write(store, view),
+        }
+    }
+
+    fn of_v3_write(&self, store: &MvccStore, view: &View) -> Result<Option<Event>> {
+        let revision = view.upper().main;
+        let paths = self.changed_files(view)?;
+        let Some(first) = paths.first() else { return Ok(None) };
+        if paths.len() == 1 {
+            let action = if records::find(view, first)?.is_some() { Action::Set } else { Action::Delete };
+            return self.describe(store, view, action, first, false).map(Some);
+        }
+        let (mut node, mut bytes) = (Node::directory(self.path.clone(), revision), 0);
+        for path in paths {
+            let file = Reader { view, scope: self.scope }.file(&path)?;
+            let child = file.unwrap_or(Node { path, modified: revision, ..Node::default() });
+            bytes += child.json_bytes();
+            if bytes > CHILDREN_BYTES_MAX || node.children.len() == CHILDREN_MAX {
+                node.children.clear();
+                break;
+            }
+            node.children.push(child);
+        }
+        Ok(Some(Event { action: Action::Update, node, previous: None }))
+    }
+
+    /// Returns the matching files that the view's revision changed. Stops above [`CHILDREN_MAX`].
+    fn changed_files(&self, view: &View) -> Result<BTreeSet<Bytes>> {
+        let revision = view.upper().main;
+        let matches = |key: &[u8]| self.matches(key, revision) && path::is_valid(key) && self.scope.has_file(key);
+        let mut paths = BTreeSet::new();
+        if self.recursive {
+            view.records(Revision::new(revision, 0), |_, _, record| {
+                paths.extend(key_in(record).filter(|key| matches(key)).map(Bytes::copy_from_slice));
+                Ok(paths.len() <= CHILDREN_MAX)
+            })?;
+        } else if matches(&self.path) && view.newest(&self.path)?.is_some_and(|found| found.revision.main == revision) {
+            paths.insert(self.path.clone());
+        }
+        Ok(paths)
+    }
+
+    fn matches(&self, changed: &[u8], revision: i64) -> bool {
+        let is_shown = || revision <= self.hidden_until || !path::is_hidden(changed, &self.path);
+        self.path == changed || (self.recursive && path::is_below(changed, &self.path) && is_shown())
+    }
+
+    fn describe(&self, store: &MvccStore, view: &View, action: Action, path: &Bytes, is_directory: bool) -> Result<Event> {
+        let revision = view.upper().main;
+        let find = |tree: Reader<'_>| if is_directory { tree.directory(path) } else { tree.file(path) };
+        let previous =
+            self.read_before(store, revision, |tree| if action == Action::Set { tree.file(path) } else { find(tree) })?;
+        let current = if action.deletes() { None } else { find(Reader { view, scope: self.scope })? };
+        let created = previous.as_ref().map_or(0, |previous| previous.created);
+        let node = current.unwrap_or_else(|| Node { path: path.clone(), is_directory, created, ..Node::default() });
+        Ok(Event { action, node: Node { modified: revision, ..node }, previous })
+    }
+
+    /// Reads a node as it was before `revision`. `None` also if that is compacted.
+    fn read_before(
+        &self,
+        store: &MvccStore,
+        revision: i64,
+        read: impl Fn(Reader<'_>) -> Result<Option<Node>>,
+    ) -> Result<Option<Node>> {
+        let found = store.read_at(revision - 1, |view| read(Reader { view, scope: self.scope }))?;
+        Ok(found.ok().and_then(|(node, _)| node))
+    }
+}

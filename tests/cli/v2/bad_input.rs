@@ -1,0 +1,72 @@
+//! Requests that must cost little: endless, deep, huge, or never read.
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use http::Request;
+use http_body_util::Empty;
+use tokio::{io::AsyncWriteExt, net::TcpStream, time::timeout};
+
+use super::{Client, FORM, WITHIN, children, event, read, send, summary};
+use crate::common::{Cluster, put, wait_until};
+
+#[tokio::test]
+async fn errors_say_what_is_wrong() {
+    let cluster = Cluster::start(1, &["--max-request-bytes=10000"]).await;
+    let client = Client::of(&cluster.members[0]);
+    for (key, form, status, cause) in [
+        ("/a", "value=5%", 400, "`%` at byte 7 of the body"),
+        ("/a?x;y", "", 400, "`;` at byte 1 of the query"),
+        ("/a", "ttl=18446744073709551615", 400, "larger than"),
+        ("/a", &"&".repeat(2000), 400, "1000 fields"),
+        ("/a", &format!("value={}", "x".repeat(10_000)), 413, "too large"),
+        (&"/a".repeat(65), "", 414, "64 levels"),
+        (&format!("/{}", "a".repeat(4096)), "", 414, "4096 bytes"),
+    ] {
+        let (given, body) = client.ask("PUT", key, form).await;
+        assert!(given == status && body["cause"].as_str().unwrap().contains(cause), "{cause}: {given} {body}");
+    }
+    client.put(&format!("/{}", "a".repeat(63)).repeat(64), "").await;
+    assert_eq!(client.ask("GET", "/?recursive=true", "").await.0, 200);
+
+    let mut endless = TcpStream::connect(&client.endpoint).await.unwrap();
+    endless.write_all(b"PUT /v2/keys/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 999999999999\r\n\r\n").await.unwrap();
+    let writing = async { while endless.write_all(&[b'x'; 4096]).await.is_ok() {} };
+    timeout(WITHIN, writing).await.expect("the server closes the connection");
+}
+
+#[tokio::test]
+async fn huge_listing_is_refused() {
+    let cluster = Cluster::single().await;
+    let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    for at in 0..12 {
+        // Each zero takes 6 bytes of JSON.
+        put(&mut v3, format!("/big/{}/{at}", at / 3), vec![0; 1_000_000]).await;
+    }
+    assert!(client.get("/big?recursive=true").await["cause"].as_str().unwrap().contains("listing is larger"));
+    let unread = client.send("GET", "/v2/keys/big/0", FORM, "").await;
+    assert_eq!(unread.status(), 200);
+    assert_eq!(children(&client.get("/big").await).len(), 4);
+}
+
+#[tokio::test]
+async fn many_waits_are_served_and_released() {
+    let cluster = Cluster::single().await;
+    let client = Client::of(&cluster.members[0]);
+    let served = join_all((0..50).map(|_| client.wait("/a", ""))).await;
+    drop(join_all((0..50).map(|_| client.wait("/never", ""))).await);
+    client.put("/a", "").await;
+    for wait in served {
+        assert_eq!(summary(&event(wait).await), "set /a");
+    }
+    let released = async || read(client.send("GET", "/v2/stats/store", FORM, "").await).await.1["watchers"] == 0;
+    wait_until(WITHIN, "all waits have ended", released).await;
+}
+
+#[tokio::test]
+async fn flags_refuse_origins_and_turn_the_api_off() {
+    for (flag, status) in [("--cors=https://a.example", 403), ("--enable-v2=false", 404)] {
+        let cluster = Cluster::start(1, &[flag]).await;
+        let request = Request::post("/v2/keys/a").header("host", "localhost").header("origin", "https://b.example");
+        assert_eq!(send(&cluster.members[0].endpoint(), request.body(Empty::<Bytes>::new()).unwrap()).await.status(), status);
+    }
+}

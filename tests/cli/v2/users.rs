@@ -1,0 +1,90 @@
+//! Passwords, permissions and the audit log.
+
+use std::fs;
+
+use quorate_proto::{authpb::permission::Type, etcdserverpb::AuthRoleAddRequest};
+use serde_json::Value;
+
+use super::{Client, FORM, WITHIN, children, event, summary};
+use crate::{
+    auth::{self, PASSWORD},
+    common::{Cluster, wait_until},
+};
+
+const GRANTS: [(Type, &str, &str); 3] =
+    [(Type::Readwrite, "/apps/a/", "/apps/a0"), (Type::Readwrite, "/single", ""), (Type::Write, "/inbox/", "/inbox0")];
+
+fn root_and_alice(cluster: &Cluster) -> [Client; 2] {
+    ["root", "alice"].map(|name| Client::of(&cluster.members[0]).with_login(name, PASSWORD))
+}
+
+#[tokio::test]
+async fn user_works_in_a_prefix_and_learns_nothing_else() {
+    let cluster = auth::cluster(1, &[], &GRANTS).await;
+    let [root, alice] = root_and_alice(&cluster);
+    assert_eq!(alice.get("/apps/a/x/y").await["cause"], "/apps/a");
+    for key in ["/apps/a", "/single/below", "/inbox/letter"] {
+        root.put(key, "value=secret").await;
+    }
+    assert_eq!(alice.get("/apps/a").await["errorCode"], 100);
+    assert_eq!(alice.get("/single").await["errorCode"], 100);
+    assert_eq!(alice.ask("DELETE", "/single?recursive=true", "").await.0, 404);
+    for (method, key) in [
+        ("GET", "/"),
+        ("GET", "/apps"),
+        ("GET", "/apps/ab"),
+        ("GET", "/single?wait=true&recursive=true"),
+        ("PUT", "/apps/a"),
+        ("POST", "/single"),
+        ("DELETE", "/apps?recursive=true"),
+        ("PUT", "/inbox/letter?prevValue=guess"),
+        ("PUT", "/inbox/letter?refresh=true&ttl=9"),
+    ] {
+        assert_eq!(alice.ask(method, key, "").await.0, 401, "{method} {key}");
+    }
+    let (status, replaced) = alice.ask("PUT", "/inbox/letter", "").await;
+    assert_eq!((status, &replaced["prevNode"]), (200, &Value::Null));
+
+    alice.put("/apps/a/x/y", "ttl=100").await;
+    assert_eq!(children(&alice.get("/apps/a").await), ["/apps/a/x"]);
+    let wait = alice.wait("/apps/a", "recursive=true").await;
+    root.put("/apps/a", "value=secret").await;
+    root.ask("DELETE", "/apps?recursive=true", "").await;
+    let deleted = event(wait).await;
+    assert_eq!((&*summary(&deleted), &deleted["prevNode"]["value"]), ("delete /apps/a", &Value::Null));
+}
+
+#[tokio::test]
+async fn enabling_users_in_v3_admits_no_guests() {
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let (guest, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let wait = guest.wait("/a", "").await;
+    v3.auth.role_add(AuthRoleAddRequest { name: "guest".into() }).await.unwrap();
+    v3.auth.role_grant_permission(auth::grant("guest", Type::Readwrite, "/", "0")).await.unwrap();
+    auth::enable(&mut v3, &[]).await;
+    guest.with_login("root", PASSWORD).put("/a", "value=secret").await;
+    assert_eq!(event(wait).await["errorCode"], 110);
+    for (method, path) in [("GET", "/v2/keys/a"), ("PUT", "/v2/keys/a"), ("GET", "/v2/members"), ("DELETE", "/v2/auth/enable")] {
+        assert_eq!(guest.send(method, path, FORM, "").await.status(), 401, "{method} {path}");
+    }
+}
+
+#[tokio::test]
+async fn guessing_is_limited_and_writes_are_audited() {
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let cluster = auth::cluster(1, &[&format!("--audit-log={}", log.path().display())], &GRANTS).await;
+    let [_, alice] = root_and_alice(&cluster);
+    alice.put("/single", "value=secret").await;
+    let guesser = alice.with_login("alice", "wrong");
+    let guess = async || futures_util::future::join_all((0..20).map(|_| guesser.ask("GET", "/single", ""))).await;
+    wait_until(WITHIN, "guesses are limited", async || guess().await.iter().any(|(status, _)| *status == 429)).await;
+    assert_eq!(alice.ask("PUT", "/single", "prevValue=other").await.0, 412);
+    assert_eq!(alice.ask("PUT", "/last", "").await.0, 401);
+
+    let text = || fs::read_to_string(log.path()).unwrap();
+    wait_until(WITHIN, "the log is written", async || text().contains("/last") && text().ends_with('\n')).await;
+    let lines: Vec<Value> = text().lines().flat_map(serde_json::from_str).collect();
+    let verdicts: Vec<_> = lines.iter().filter(|line| line["user"] == "alice").map(|line| &line["verdict"]).collect();
+    assert_eq!(verdicts, ["ok", "Compare failed", auth::DENIED]);
+    assert!(lines.iter().any(|line| line["operation"] == "login") && !text().contains("secret"));
+}
