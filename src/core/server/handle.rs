@@ -195,9 +195,10 @@ impl ServerHandle {
         reservation: &mut Reservation,
         share: Option<&ReadShare>,
     ) -> Result<(), Unavailable> {
-        let (limit, refusal) = match reservation.needs_memory() {
-            true => (self.0.limits.request_timeout, Unavailable::UnreadResponses),
-            false => (LARGE_READ_WITHIN, Unavailable::TooManyRequests),
+        let (limit, refusal) = if reservation.needs_memory() {
+            (self.0.limits.request_timeout, Unavailable::UnreadResponses)
+        } else {
+            (LARGE_READ_WITHIN, Unavailable::TooManyRequests)
         };
         self.0.clock.timeout(limit, reservation.wait(share)).await.map_err(|_| refusal)
     }

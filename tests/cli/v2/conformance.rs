@@ -135,7 +135,7 @@ async fn read_body(mut body: Incoming, recorded: &Value) -> String {
         let is_complete = recorded["open"] == true && text.lines().count() >= recorded["body"].as_array().unwrap().len();
         match timeout(if is_complete { SILENT_FOR } else { WITHIN }, body.frame()).await {
             Ok(Some(frame)) => text += str::from_utf8(&frame.unwrap().into_data().unwrap()).unwrap(),
-            Err(_) if !is_complete => panic!("no end: {recorded}"),
+            Err(elapsed) if !is_complete => panic!("{elapsed}: {recorded}"),
             _ => return text,
         }
     }
