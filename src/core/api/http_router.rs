@@ -3,6 +3,7 @@
 //! | path | service |
 //! |---|---|
 //! | `/v3/`, `/v3beta/`, `/openapi.json` | [`gateway`](super::gateway): the client API as JSON |
+//! | `/v2/` | [`v2`](super::v2): the HTTP keys API |
 //! | `/config/local/log` | [`LogLevelService`] |
 //! | other | [`HttpService`]: health, metrics and versions |
 
@@ -14,7 +15,7 @@ use http::{
     header::{ORIGIN, UPGRADE},
 };
 
-use super::{gateway::Gateway, log_level::LogLevelService};
+use super::{gateway::Gateway, log_level::LogLevelService, v2::KeysApi};
 use crate::core::transport::{
     http::{Body, HttpHandler, HttpService, failure},
     listener::BoxError,
@@ -27,6 +28,8 @@ pub struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
     pub gateway: Option<Gateway>,
+    /// `None` in the same cases.
+    pub keys: Option<Arc<KeysApi>>,
     /// `None` on the port for metrics.
     pub log_level: Option<LogLevelService>,
     pub origins: Arc<AllowedOrigins>,
@@ -38,14 +41,18 @@ where
 {
     async fn handle(self, request: Request<B>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
+        let keys = self.keys.filter(|_| KeysApi::serves(request.uri().path()));
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
-        } else if (request.headers().contains_key(UPGRADE) || Gateway::serves(request.uri().path()))
+        } else if (request.headers().contains_key(UPGRADE) || keys.is_some() || Gateway::serves(request.uri().path()))
             && !self.origins.allow(request.headers())
         {
             // Browsers send WebSockets and simple requests without asking first.
             failure(StatusCode::FORBIDDEN, "scripts of this web page may not use the server; see --cors")
+        } else if let Some(keys) = keys {
+            // In a box, so that other requests do not need space for it.
+            Box::pin(keys.answer(request)).await
         } else if let Some(log_level) = self.log_level.filter(|_| request.uri().path() == LogLevelService::PATH) {
             log_level.answer(request).await
         } else {

@@ -27,7 +27,7 @@ use tokio::{
 };
 
 /// Far above the time for any request here.
-const WITHIN: Duration = Duration::from_secs(30);
+pub const WITHIN: Duration = Duration::from_secs(30);
 
 /// Sends a request on a new connection, and waits for the head of the response.
 pub async fn send<B>(endpoint: &str, request: Request<B>) -> Response<Incoming>
