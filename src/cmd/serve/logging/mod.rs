@@ -2,11 +2,12 @@
 //!
 //! Events come from `tracing` macros. An event that is filtered out costs one load at its call
 //! site. A line is built in a buffer of its thread and written immediately, so that a crash loses
-//! none. An output that cannot be written to loses lines and counts them, but never stops the
+//! none. An output that fails or blocks loses lines and counts them, but never stops the
 //! server. Other crates are logged from level error upwards.
 
 mod bridge;
 mod line;
+mod queue;
 mod sink;
 
 use std::{cell::RefCell, path::PathBuf, sync::Arc};
@@ -21,9 +22,9 @@ use tracing_subscriber::{
 
 use self::{
     line::{Line, Stamp},
+    queue::Queue,
     sink::Sink,
 };
-use super::config::ConfigError;
 use crate::core::config::LogLevel as Level;
 
 /// Target of events that end the server. They have the level `fatal` and are logged at every
@@ -87,7 +88,7 @@ impl Default for LogConfig {
 /// level.
 ///
 /// # Errors
-/// [`ConfigError::LogFile`] if a file can't be opened.
+/// A file can't be opened.
 pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
     let layer = LogLayer::new(config)?;
     let level = Arc::clone(&layer.level);
@@ -103,14 +104,15 @@ pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
 struct LogLayer {
     level: Arc<RwLock<Level>>,
     format: Format,
-    sink: Sink,
+    queue: Queue,
     zone: TimeZone,
 }
 
 impl LogLayer {
-    fn new(config: &LogConfig) -> Result<Self, ConfigError> {
-        let sink = Sink::open(&config.outputs, config.rotation.as_ref())?;
-        Ok(Self { level: Arc::new(RwLock::new(config.level)), format: config.format, sink, zone: TimeZone::system() })
+    fn new(config: &LogConfig) -> anyhow::Result<Self> {
+        let mut sink = Sink::open(&config.outputs, config.rotation.as_ref())?;
+        let queue = Queue::start(move |line, lines_lost| sink.write(line, lines_lost))?;
+        Ok(Self { level: Arc::new(RwLock::new(config.level)), format: config.format, queue, zone: TimeZone::system() })
     }
 
     fn shows(&self, metadata: &Metadata<'_>) -> bool {
@@ -161,7 +163,7 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         let stamp = Stamp::now(&self.zone);
         let write = |line: &mut Line| {
             line.fill(self.format, &stamp, event);
-            self.sink.write(line.bytes());
+            self.queue.write(line.bytes(), event.metadata().target() == FATAL);
         };
         LINE.with(|shared| match shared.try_borrow_mut() {
             Ok(mut line) => write(&mut line),

@@ -11,7 +11,6 @@ use std::{
 };
 
 use jiff::{Timestamp, tz::TimeZone};
-use parking_lot::Mutex;
 
 use super::{Output, Rotation};
 use crate::cmd::serve::config::ConfigError;
@@ -20,7 +19,7 @@ const SECS_PER_DAY: u64 = 24 * 60 * 60;
 
 /// All outputs of the log.
 pub struct Sink {
-    outputs: Mutex<Vec<Writer>>,
+    outputs: Vec<Writer>,
 }
 
 impl Sink {
@@ -37,12 +36,13 @@ impl Sink {
             };
             Ok(Writer { target, lines_lost: 0 })
         });
-        Ok(Self { outputs: Mutex::new(writers.collect::<Result<_, ConfigError>>()?) })
+        Ok(Self { outputs: writers.collect::<Result<_, ConfigError>>()? })
     }
 
-    /// Writes a line, which ends with a line break, to every output.
-    pub fn write(&self, line: &[u8]) {
-        for writer in &mut *self.outputs.lock() {
+    /// Writes a line, which ends with a line break, to every output. `lines_lost` never reached any.
+    pub fn write(&mut self, line: &[u8], lines_lost: u64) {
+        for writer in &mut self.outputs {
+            writer.lines_lost += lines_lost;
             writer.write(line);
         }
     }
