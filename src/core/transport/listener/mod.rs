@@ -59,7 +59,10 @@ pub use super::{
 };
 use crate::core::{
     security::{
-        tls::{ServerTls, Socket, Stream, accept::HandshakeError},
+        tls::{
+            ServerTls, Socket, Stream,
+            accept::{HalfOpen, HandshakeError},
+        },
         users::Source,
     },
     server::{Stop, metrics::Metrics},
@@ -173,10 +176,10 @@ pub async fn serve<G, GB, H>(
                 }
             }
         };
-        let server = server.clone();
+        let (server, half_open) = (server.clone(), server.limits.handshakes.begin());
         connections.spawn(async move {
             let _slot = slot;
-            server.serve_connection(accepted).await;
+            server.serve_connection(accepted, half_open).await;
         });
     }
     drop(listener);
@@ -189,7 +192,7 @@ pub async fn serve<G, GB, H>(
 
 impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
     /// Serves a connection from the TLS handshake until it is closed.
-    async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted)
+    async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted, half_open: HalfOpen)
     where
         G: ConnectionService<RequestBody<Incoming>, GB>,
         GB: OutgoingBody,
@@ -203,7 +206,7 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
         }
         let opened = tokio::select! {
             () = stop.wait() => return,
-            opened = open(socket, tls, plain, serves, &limits) => opened,
+            opened = open(socket, half_open, tls, plain, serves, &limits) => opened,
         };
         let opened = match opened {
             Ok(opened) => opened,
@@ -234,6 +237,7 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
 /// Accepts a connection as soon as a slot is free.
 async fn accept_with_slot(listener: &Listener, limits: &ConnectionLimits) -> io::Result<(Accepted, impl Drop + use<>)> {
     let slot = limits.acquire_slot().await;
+    limits.handshakes.wait_for_room().await;
     Ok((listener.accept().await?, slot))
 }
 
@@ -250,12 +254,12 @@ struct Opened {
 /// Fails with the reason for the rejection, or with `None` if the client only disconnected.
 async fn open(
     socket: Socket,
+    mut half_open: HalfOpen,
     tls: Option<Arc<ServerTls>>,
     plain: bool,
     serves: Serves,
     limits: &ConnectionLimits,
 ) -> Result<Opened, Option<String>> {
-    let mut half_open = limits.handshakes.begin();
     let mut stream = if let Some(tls) = tls {
         let config = || if serves == Serves::Grpc { tls.http_2() } else { tls.both() };
         limits.handshakes.open(&mut half_open, socket, plain, config).await.map_err(|error| match error {
@@ -310,7 +314,7 @@ async fn handle_requests<G, GB, H>(
     let ended = match protocol {
         Protocol::Http1 => {
             let mut builder = http1::Builder::new();
-            builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
+            builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(HEADER_BYTES_MAX as usize);
             let connection = builder.serve_connection(io, service).with_upgrades();
             let close = &mut close_requested;
             let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
