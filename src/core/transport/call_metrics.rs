@@ -6,6 +6,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
 use bytes::{Buf, Bytes};
@@ -18,6 +19,7 @@ use tonic::{Code, Status, codegen::StdError};
 use super::{
     call_reports::{CallReport, CallReports},
     connection_info::ConnectionInfo,
+    grpc_timeout::parse_timeout,
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 use crate::core::server::{
@@ -60,13 +62,15 @@ pub fn methods() -> Vec<GrpcMethod> {
 
 const HEALTH: &str = "grpc.health.v1.Health";
 
-/// A call in progress. It counts as cancelled if it is dropped before it has ended.
+/// A call in progress. If it is dropped before it has ended, it counts as cancelled or timed out.
 pub struct Call {
     method: Arc<MethodMetrics>,
     /// `None` once the call has ended.
     report: Option<CallReport>,
     /// Counters of streams that failed to send and to receive, for methods that have them.
     failures: Option<[IntCounter; 2]>,
+    /// How long the client waits.
+    timeout: Option<Duration>,
 }
 
 impl Call {
@@ -84,7 +88,8 @@ impl Call {
         let failures = api.map(|api| ["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])));
         let client = request.extensions().get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.address));
         let report = reports.begin(&method, request.headers(), client.unwrap_or_default());
-        Some(Self { method, report: Some(report), failures })
+        let timeout = request.headers().get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
+        Some(Self { method, report: Some(report), failures, timeout })
     }
 
     /// The record of its stages.
@@ -118,7 +123,10 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.end(CANCELLED);
+        // The client's timer began a little earlier than ours.
+        let is_late =
+            self.report.as_ref().zip(self.timeout).is_some_and(|(report, timeout)| report.elapsed() >= timeout / 10 * 9);
+        self.end(if is_late { Code::DeadlineExceeded as usize } else { CANCELLED });
     }
 }
 
@@ -330,7 +338,7 @@ mod tests {
     use super::*;
 
     fn begin(metrics: &Metrics, path: &str) -> Option<Call> {
-        let reports = Arc::new(CallReports::new(std::time::Duration::MAX, None));
+        let reports = Arc::new(CallReports::new(Duration::MAX, None));
         Call::begin(metrics, &reports, &Request::post(path).body(()).unwrap())
     }
 
@@ -394,5 +402,15 @@ mod tests {
         drop(begin(&metrics, "/etcdserverpb.KV/Put"));
         assert_eq!((ended(0), ended(5), ended(CANCELLED)), (1, 0, 1));
         assert!(begin(&metrics, "/nope").is_none());
+    }
+
+    #[test]
+    fn call_that_is_dropped_at_its_deadline_has_timed_out() {
+        let (metrics, path) = (Metrics::new(&methods(), false), "/etcdserverpb.KV/Put");
+        let reports = Arc::new(CallReports::new(Duration::MAX, None));
+        for (timeout, code) in [("1n", Code::DeadlineExceeded), ("1H", Code::Cancelled)] {
+            drop(Call::begin(&metrics, &reports, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
+            assert_eq!(metrics.grpc.find(path).unwrap().handled(code as usize).get(), 1, "{timeout}");
+        }
     }
 }

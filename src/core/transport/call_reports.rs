@@ -20,6 +20,9 @@ use crate::core::{
     },
 };
 
+/// Methods that wait for other clients. They are never slow.
+const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
+
 /// Where calls are reported.
 pub struct CallReports {
     /// `--warning-unary-request-duration`.
@@ -51,13 +54,17 @@ impl CallReports {
 }
 
 impl CallReport {
+    pub fn elapsed(&self) -> Duration {
+        clock::now() - self.start
+    }
+
     /// Reports the end of the call, and returns how long it took.
     pub fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
         let (end, is_unary) = (clock::now(), method.kind == CallKind::Unary);
         if let Some(span) = self.span.take() {
             span.end(code, &if is_unary { self.stages.durations(end) } else { Vec::new() });
         }
-        if is_unary && end - self.start > self.reports.slow_after {
+        if is_unary && end - self.start > self.reports.slow_after && !WAITING_METHODS.contains(&method.name.as_str()) {
             self.log_slow(&method.name, code, end);
         }
         end - self.start

@@ -87,6 +87,8 @@ pub struct HttpService {
     metrics: Arc<Metrics>,
     /// The command line as JSON, for `/debug/vars`. The caller must remove passwords.
     command_line: Arc<str>,
+    /// Scrapes run one at a time, and other tasks run between them.
+    scrape: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A check of `/livez` or `/readyz`.
@@ -117,13 +119,15 @@ impl HttpService {
     /// secrets.
     pub fn new(facts: Arc<dyn HealthFacts>, metrics: Arc<Metrics>, command_line: &[String]) -> Self {
         let quoted: Vec<String> = command_line.iter().map(|word| quote(word)).collect();
-        Self { facts, metrics, command_line: format!("[{}]", quoted.join(",")).into() }
+        Self { facts, metrics, command_line: format!("[{}]", quoted.join(",")).into(), scrape: Arc::default() }
     }
 
     /// Handles a request. Its body is ignored.
     pub async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
         let (method, path, query) = (request.method(), request.uri().path(), request.uri().query().unwrap_or(""));
         if path == "/metrics" {
+            let _turn = self.scrape.lock().await;
+            tokio::task::yield_now().await;
             self.facts.refresh(&self.metrics).await;
             return complete(StatusCode::OK, Metrics::CONTENT_TYPE, self.metrics.render());
         }

@@ -26,6 +26,7 @@ pub mod call_metrics;
 pub mod call_reports;
 pub mod connection_info;
 pub mod connections;
+pub mod grpc_timeout;
 mod host_whitelist;
 pub mod http;
 pub mod limits;

@@ -7,9 +7,13 @@ use http::Request;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use serde_json::json;
-use tokio::{io::AsyncWriteExt, net::TcpStream};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    time::timeout,
+};
 
-use super::{call, post, read, send};
+use super::{WITHIN, call, post, read, send};
 use crate::common::Cluster;
 
 #[tokio::test]
@@ -50,4 +54,20 @@ async fn endless_and_unfinished_requests_do_not_disturb_others() {
     assert_eq!(call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ=="})).await.0, 200);
     let grown = cluster.members[0].anonymous_bytes().saturating_sub(before);
     assert!(grown < 100 << 20, "{grown} bytes");
+}
+
+#[tokio::test]
+async fn chunked_request_is_applied_only_after_its_last_chunk() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut stream = TcpStream::connect(&endpoint).await.unwrap();
+    let head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n";
+    stream.write_all(format!("{head}e\r\n{{\"key\":\"YQ==\"}}\r\n").as_bytes()).await.unwrap();
+    let (_, other) = call(&endpoint, "/v3/kv/put", &[], &json!({"key": "Yg=="})).await;
+    assert_eq!(other["header"]["revision"], "2");
+    // The connection serves another request, whose chunk is malformed.
+    stream.write_all(format!("0\r\n\r\n{head}x\r\n").as_bytes()).await.unwrap();
+    let mut answers = String::new();
+    timeout(WITHIN, stream.read_to_string(&mut answers)).await.unwrap().unwrap();
+    assert!(answers.starts_with("HTTP/1.1 200") && answers.contains("HTTP/1.1 400"), "{answers}");
 }

@@ -48,6 +48,8 @@ pub struct LargeResponse<B> {
     /// The connection of the client, and what the response takes there.
     usage: Option<Arc<Usage>>,
     unread: Option<UnreadCharge>,
+    /// Other tasks run between two pieces.
+    must_yield: bool,
 }
 
 /// A message that is being converted.
@@ -132,7 +134,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
     pub fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<Usage>>) -> Self {
         let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
-        Self { levels: vec![Level::new(kind, first)], rest, usage, unread }
+        Self { levels: vec![Level::new(kind, first)], rest, usage, unread, must_yield: false }
     }
 
     /// Waits until the next field of the last level is complete. Returns its number and length.
@@ -178,7 +180,13 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for LargeResponse<B> {
     type Error = BoxError;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        self.poll_piece(cx).map(|piece| piece.map_err(BoxError::from).transpose().map(|piece| piece.map(Frame::data)))
+        if mem::take(&mut self.must_yield) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        let piece = ready!(self.poll_piece(cx)?);
+        self.must_yield = true;
+        Poll::Ready(piece.map(Frame::data).map(Ok))
     }
 }
 

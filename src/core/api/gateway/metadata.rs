@@ -12,6 +12,8 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
 use tonic::Status;
 
+use crate::core::transport::grpc_timeout::parse_timeout;
+
 /// The metadata for a call.
 pub fn of(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
@@ -40,22 +42,6 @@ pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     }
 }
 
-/// Parses up to 8 digits and a unit.
-fn parse_timeout(text: &str) -> Option<Duration> {
-    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
-    let number: u32 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
-    let unit = match unit {
-        "H" => Duration::from_secs(3600),
-        "M" => Duration::from_secs(60),
-        "S" => Duration::from_secs(1),
-        "m" => Duration::from_millis(1),
-        "u" => Duration::from_micros(1),
-        "n" => Duration::from_nanos(1),
-        _ => return None,
-    };
-    Some(unit * number)
-}
-
 /// The error for a call that took longer than its limit.
 pub fn deadline_exceeded() -> Status {
     Status::deadline_exceeded("context deadline exceeded")
@@ -80,14 +66,5 @@ mod tests {
         let metadata = of(&headers);
         assert_eq!(metadata.len(), 2, "{metadata:?}");
         assert_eq!((&metadata["authorization"], &metadata["hasleader"]), (&headers["authorization"], &"true".parse().unwrap()));
-    }
-
-    #[test]
-    fn timeouts_have_a_number_and_a_unit() {
-        assert_eq!(parse_timeout("500m"), Some(Duration::from_millis(500)));
-        assert_eq!(parse_timeout("99999999H"), Some(Duration::from_secs(99_999_999 * 3600)));
-        for text in ["", "5", "m", "-5S", "999999999n", "5s", "5é"] {
-            assert_eq!(parse_timeout(text), None, "{text}");
-        }
     }
 }

@@ -30,7 +30,9 @@ mod websocket;
 use std::{convert::Infallible, future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
-use http::{Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode, request::Parts};
+use http::{
+    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header::TRANSFER_ENCODING, request::Parts,
+};
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Full};
 use parking_lot::Mutex;
@@ -140,7 +142,7 @@ impl Gateway {
     where
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
     {
-        let request = self.read_request(route, body).await?;
+        let request = self.read_request(route, head, body).await?;
         let call = async {
             let response = UnaryResponse::begin(self.call(route, head, Full::new(request)).await).await?;
             if response.bytes > PIECE_BYTES {
@@ -158,12 +160,16 @@ impl Gateway {
     }
 
     /// Reads the first object of the body. An empty body is an empty request.
-    async fn read_request<B>(&self, route: &Route, body: B) -> Result<Bytes, Status>
+    async fn read_request<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Bytes, Status>
     where
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin,
     {
         let mut messages = self.json_messages(body, false);
         let json = poll_fn(|cx| messages.poll_next(cx)).await.transpose()?.unwrap_or_else(|| Bytes::from_static(b"{}"));
+        if head.headers.contains_key(TRANSFER_ENCODING) {
+            // The connection can serve the next request only after the last chunk.
+            messages.finish(json.len()).await?;
+        }
         let (kind, is_large) = (route.method.request.clone(), json.len() > NESTED_BYTES_MAX);
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
         if is_large { decode_aside(encode).await } else { encode() }

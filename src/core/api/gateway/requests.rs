@@ -1,6 +1,8 @@
 //! Reads requests: splits a body into its JSON objects, and encodes them for gRPC.
 
 use std::{
+    fmt::Display,
+    future::poll_fn,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -37,8 +39,8 @@ pub fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::E
     Ok(message.into())
 }
 
-/// The error for malformed JSON. Its text has the position.
-pub fn malformed(error: serde_json::Error) -> Status {
+/// The error for a malformed body. For JSON, its text has the position.
+pub fn malformed(error: impl Display) -> Status {
     Status::invalid_argument(format!("malformed request: {error}"))
 }
 
@@ -90,6 +92,19 @@ impl<B> JsonMessages<B> {
 }
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
+    /// Waits for the end of the body, or for more than blanks. The caller holds `held_bytes` meanwhile.
+    pub async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
+        poll_fn(|cx| {
+            while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
+                if !matches!(frame, Some(Ok(frame)) if frame.data_ref().is_some_and(|data| data.trim_ascii().is_empty())) {
+                    return Poll::Ready(Ok(()));
+                }
+            }
+            self.waiting.get_or_insert_with(|| self.unfinished.add()).poll_cancelled(held_bytes, cx).map(Err)
+        })
+        .await
+    }
+
     /// Returns the next object. If the body ends within one, returns what there is of it.
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         loop {
@@ -104,12 +119,19 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
             }
             match Pin::new(&mut self.body).poll_frame(cx) {
                 Poll::Ready(None) => self.has_ended = true,
-                Poll::Ready(Some(Err(_))) => return Poll::Ready(Some(Err(Status::cancelled("context canceled")))),
+                Poll::Ready(Some(Err(_))) if self.is_stream => {
+                    return Poll::Ready(Some(Err(Status::cancelled("context canceled"))));
+                }
+                Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(malformed(error.into())))),
                 Poll::Ready(Some(Ok(frame))) => {
                     let Ok(data) = frame.into_data() else { continue };
                     if self.buffer.is_empty() { self.buffer = data.into() } else { self.buffer.extend_from_slice(&data) }
                 }
-                Poll::Pending if self.is_stream && self.buffer.is_empty() => return Poll::Pending,
+                Poll::Pending if self.is_stream && self.buffer.is_empty() => {
+                    // An empty buffer still holds the memory of the last object.
+                    self.buffer = BytesMut::new();
+                    return Poll::Pending;
+                }
                 Poll::Pending => {
                     let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
                     return Poll::Ready(Some(Err(ready!(waiting.poll_cancelled(self.buffer.len(), cx)))));
@@ -165,8 +187,6 @@ impl ObjectScanner {
 
 #[cfg(test)]
 mod tests {
-    use std::future::poll_fn;
-
     use http_body::Frame;
     use http_body_util::StreamBody;
 

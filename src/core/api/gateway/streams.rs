@@ -51,7 +51,7 @@ impl Gateway {
             let requests = RequestStream { messages, kind: route.method.request.clone(), failed: Some(failed) };
             self.call(route, head, requests).await
         } else {
-            let request = self.read_request(route, body).await?;
+            let request = self.read_request(route, head, body).await?;
             self.call(route, head, Full::new(request)).await
         };
         let mut lines = Lines {

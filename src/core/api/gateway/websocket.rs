@@ -49,23 +49,24 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::Gateway;
-use crate::core::{
-    limits,
-    transport::{
-        connection_info::ConnectionInfo,
-        connections::Usage,
-        http::{Body, failure},
-        listener::BoxError,
-        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
-    },
+use crate::core::transport::{
+    connection_info::ConnectionInfo,
+    connections::Usage,
+    http::{Body, failure},
+    listener::BoxError,
+    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 
 type Socket = WebSocketStream<InspectReader<TokioIo<Upgraded>, CountBytes>>;
 type CountBytes = Box<dyn FnMut(&[u8]) + Send>;
 
-/// Messages that wait for the client, in bytes. When there are more, also through answers to pings,
-/// the WebSocket is closed. So this is the largest message as well.
-const WRITE_BUFFER_BYTES_MAX: usize = limits::TXN_RESPONSE_BYTES_MAX;
+/// Longer messages are sent in several frames. The library's buffers grow to the largest frame and
+/// never shrink.
+const FRAME_BYTES_MAX: usize = 32 * 1024;
+/// Limit for frames that wait for the client, also answers to pings.
+const WRITE_BUFFER_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
+/// Initial size of the buffer for the messages of the client.
+const READ_BUFFER_BYTES: usize = 4 * 1024;
 /// Bytes of a small frame besides its payload.
 const FRAME_HEADER_BYTES: usize = 6;
 /// Time for the client to confirm that the WebSocket is closed.
@@ -114,6 +115,8 @@ impl Gateway {
         let config = WebSocketConfig::default()
             .max_message_size(bytes_max)
             .max_frame_size(bytes_max)
+            .read_buffer_size(READ_BUFFER_BYTES)
+            .write_buffer_size(0)
             .max_write_buffer_size(WRITE_BUFFER_BYTES_MAX);
         let received = Arc::<AtomicUsize>::default();
         let counter = Arc::clone(&received);
@@ -126,8 +129,14 @@ impl Gateway {
         let (requests, body) = mpsc::channel(1);
         let body = StreamBody::new(ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data))));
         let read = async {
+            // The buffer keeps the size of the largest message. It counts like an unread response.
+            let (mut buffer_bytes, mut _buffer) = (FRAME_BYTES_MAX, None);
             // Also reads when the call needs no more requests: to answer pings, and to notice the end.
             while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
+                if message.len() > buffer_bytes {
+                    buffer_bytes = message.len();
+                    _buffer = Some(usage.charge(buffer_bytes));
+                }
                 if message.is_text() || message.is_binary() {
                     // The receiver is gone if the call needs no more requests.
                     let _ = requests.send(message.into_data()).await;
@@ -207,18 +216,25 @@ async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage
     }
 }
 
-/// Sends a frame. It counts as unread until the transport has taken it.
+/// Sends a piece of a message. It counts as unread until the transport has taken it.
 async fn send(
-    data: Bytes,
-    kind: Data,
+    mut data: Bytes,
+    mut kind: Data,
     is_last: bool,
     sink: &mut SplitSink<Socket, Message>,
     usage: &Arc<Usage>,
 ) -> Result<(), BoxError> {
     let mut unread = usage.count_unread(data.clone());
-    sink.send(Message::Frame(SocketFrame::message(data, OpCode::Data(kind), is_last))).await?;
-    unread.advance(unread.remaining());
-    Ok(())
+    loop {
+        let bytes = data.len().min(FRAME_BYTES_MAX);
+        let frame = SocketFrame::message(data.split_to(bytes), OpCode::Data(kind), is_last && data.is_empty());
+        sink.send(Message::Frame(frame)).await?;
+        unread.advance(bytes);
+        if data.is_empty() {
+            return Ok(());
+        }
+        kind = Data::Continue;
+    }
 }
 
 /// The token that a script has passed, as a value of `Authorization`.
