@@ -35,7 +35,7 @@ pub const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
 /// Bytes of events queued for all watch streams together. Above this, each stream queues one
 /// response, and its watchers catch up from history. An event that several streams share is stored
 /// once but counts for each of them.
-pub const WATCH_QUEUES_BYTES: usize = 512 * 1024 * 1024;
+pub const WATCH_QUEUES_BYTES: usize = 256 * 1024 * 1024;
 /// Memory for the watchers of one stream. A watcher counts as about 500 bytes plus its keys, so
 /// this allows about 250,000 watchers with short keys. etcd has no such limit.
 pub const WATCHERS_BYTES_PER_STREAM: usize = 144 * 1024 * 1024;

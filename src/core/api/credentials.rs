@@ -104,6 +104,11 @@ impl RequestCredentials {
         self.usage().map(|usage| usage.reads())
     }
 
+    /// The bytes of responses that the client has not read on this connection.
+    pub fn unread_bytes(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.unread_bytes())
+    }
+
     /// The connection's writes that wait for capacity.
     pub fn writes(&self) -> Option<&WriteQueue> {
         self.usage().map(|usage| usage.writes())

@@ -164,7 +164,7 @@ pub async fn put(server: ServerHandle, credentials: RequestCredentials, request:
         validate::put(request)?;
         check_space(&server, put_cost(request)).await?;
         if request.prev_kv {
-            server.admit_short_read().await?;
+            server.admit_short_read(credentials.unread_bytes()).await?;
         }
         credentials.caller(&server).await
     };
@@ -246,7 +246,7 @@ async fn reserved_txn(
         if reads_ranges(request) {
             server.admit_long_response().await?;
         } else {
-            server.admit_short_read().await?;
+            server.admit_short_read(credentials.unread_bytes()).await?;
         }
         credentials.caller(&server).await
     };
@@ -337,7 +337,7 @@ async fn read_txn(
     let mut reservation = server.response_budget().reservation();
     let mut reply = None;
     if is_short {
-        server.admit_short_read().await?;
+        server.admit_short_read(credentials.unread_bytes()).await?;
         reply = run(INLINE_READ)?;
     }
     let run_long = async |bytes_max| {

@@ -154,6 +154,8 @@ impl LeaseService {
             }
         };
         let caller = credentials.authorize(&self.server, check).await?;
+        let has_many_keys = keys && self.server.has_many_keys(id);
+        let _turn = if has_many_keys { Some(self.server.admit_long_read(credentials.reads()).await?) } else { None };
         let here = || self.server.lease_time_left_here(id, keys);
         let reply = self.ask_leader(here, |leader| self.link.lease_time_to_live(leader, id, keys)).await?;
         if keys && self.server.state().auth.is_enabled() {

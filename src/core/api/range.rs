@@ -117,7 +117,7 @@ async fn find(
         }
         server.linearizable().await?;
     }
-    server.admit_short_read().await?;
+    server.admit_short_read(credentials.unread_bytes()).await?;
     let caller = credentials.authorize(server, may_read).await?;
     Stage::Read.begin();
     let read_timer = server.metrics().time_range();

@@ -77,7 +77,7 @@ impl<E: RawMessage> Encoder for RawEncoder<E> {
     }
 
     fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::default()
+        small_buffers()
     }
 }
 
@@ -91,4 +91,13 @@ impl<D: Message + Default> Decoder for ProstDecoder<D> {
     fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<D>, Status> {
         D::decode(from).map(Some).map_err(|error| Status::internal(error.to_string()))
     }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffers()
+    }
+}
+
+/// Buffers begin small, because there may be 100,000 streams. Messages are joined up to 32 KiB.
+fn small_buffers() -> BufferSettings {
+    BufferSettings::new(256, 32 * 1024)
 }

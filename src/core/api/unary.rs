@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{blocking::run_blocking, range_parts::RangeParts};
-use crate::core::server::Reservation;
+use crate::core::server::{Reservation, Unavailable};
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
@@ -29,6 +29,8 @@ pub const ANY_SIZE: usize = usize::MAX;
 /// The `inline_max` for messages that may contain any number of others. An empty operation takes 2
 /// bytes encoded and 140 bytes decoded.
 pub const NESTED_BYTES_MAX: usize = 256 * 1024;
+/// Large messages that may wait to be decoded.
+const DECODES_WAITING_MAX: usize = 256;
 
 /// Reads the single message of a request.
 ///
@@ -49,15 +51,18 @@ where
     if is_large { decode_aside(decode).await } else { decode() }
 }
 
-/// Decodes a large message on a thread for blocking work, unless that is already decoding another
-/// one. So no request waits, and the memory for decoding is limited.
+/// Decodes a large message on a thread for blocking work, one at a time. So small requests do not
+/// wait, and the memory for decoding is limited.
 ///
 /// # Errors
-/// Those of `decode`.
+/// Those of `decode`, and "too many requests" above [`DECODES_WAITING_MAX`].
 pub async fn decode_aside<T: Send + 'static>(decode: impl FnOnce() -> Result<T, Status> + Send + 'static) -> Result<T, Status> {
     static LARGE_DECODE: Semaphore = Semaphore::const_new(1);
-    let permit = LARGE_DECODE.try_acquire().ok();
-    if permit.is_some() { run_blocking(decode).await } else { decode() }
+    static WAITING: Semaphore = Semaphore::const_new(DECODES_WAITING_MAX);
+    let _place = WAITING.try_acquire().map_err(|_| Unavailable::TooManyRequests)?;
+    let turn = LARGE_DECODE.acquire().await.expect("the semaphore is never closed");
+    // The thread keeps the turn, also if the client gives up.
+    run_blocking(move || Ok((decode()?, turn))).await.map(|(decoded, _)| decoded)
 }
 
 async fn read_bytes<B>(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Bytes, Status>

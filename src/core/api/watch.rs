@@ -13,6 +13,7 @@
 use crate::core::{
     clock, limits,
     server::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
+    transport::connections::Usage,
     watch::{Filters, Rejection, WatchSpec},
 };
 use std::{
@@ -31,7 +32,7 @@ use quorate_proto::etcdserverpb::{
 };
 use tokio::{
     task::AbortHandle,
-    time::{Interval, MissedTickBehavior, interval_at},
+    time::{Interval, MissedTickBehavior, Sleep, interval_at, sleep},
 };
 use tokio_stream::Stream;
 use tonic::{
@@ -96,6 +97,8 @@ impl NamedService for WatchService {
     const NAME: &'static str = "etcdserverpb.Watch";
 }
 
+/// How often a stream checks whether its connection is still congested.
+const CONGESTION_PAUSE: Duration = Duration::from_millis(100);
 /// The only method of the service.
 const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
 
@@ -142,9 +145,17 @@ impl StreamingService<WatchRequest> for WatchMethod {
             return std::future::ready(Err(ApiError::NoLeader.into()));
         }
         let (requests, responses) = inner.hub.open_stream();
+        let usage = credentials.usage().cloned();
         let task = RequestTask { inner: Arc::clone(&inner), credentials, requests, wants_progress: false };
         let task = tokio::spawn(task.run(incoming)).abort_handle();
-        std::future::ready(Ok(Response::new(ResponseStream { inner, responses, pieces: VecDeque::new(), task })))
+        std::future::ready(Ok(Response::new(ResponseStream {
+            inner,
+            responses,
+            pieces: VecDeque::new(),
+            task,
+            usage,
+            pause: None,
+        })))
     }
 }
 
@@ -228,6 +239,19 @@ struct ResponseStream {
     /// Remaining fragments of the current response.
     pieces: VecDeque<WatchMessage>,
     task: AbortHandle,
+    usage: Option<Arc<Usage>>,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl ResponseStream {
+    /// Waits while the connection is congested. Each of its streams would buffer more events otherwise.
+    fn poll_connection(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        while self.usage.as_ref().is_some_and(|usage| usage.is_congested()) {
+            ready!(self.pause.get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE))).as_mut().poll(cx));
+            self.pause = None;
+        }
+        Poll::Ready(())
+    }
 }
 
 impl Stream for ResponseStream {
@@ -237,6 +261,7 @@ impl Stream for ResponseStream {
         if let Some(piece) = self.pieces.pop_front() {
             return Poll::Ready(Some(Ok(piece)));
         }
+        ready!(self.poll_connection(cx));
         let delivery = match ready!(self.responses.poll_next(cx)) {
             Ok(delivery) => delivery,
             Err(status) => return Poll::Ready(Some(Err(status))),

@@ -42,7 +42,7 @@ pub(super) enum InvalidMessage {
     Snapshot,
     #[error("a context of {0} bytes, limit {CONTEXT_BYTES_MAX}")]
     Context(usize),
-    #[error("term {term} is too far ahead of this member's, {own}")]
+    #[error("term {term} is implausible; this member's term is {own}")]
     Term { term: u64, own: u64 },
     #[error("index {0} is higher than any log reaches")]
     Index(u64),

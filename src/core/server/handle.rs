@@ -1,6 +1,7 @@
 //! [`ServerHandle`]: the entry point for requests. It proposes commands and makes reads
 //! linearizable.
 
+use scopeguard::ScopeGuard;
 use std::{
     sync::{
         Arc,
@@ -15,7 +16,8 @@ use super::{
     metrics::Metrics,
     node_handle::{NodeHandle, ReadError},
     pending_requests::Delivery,
-    write_admission::{WritePermit, cost_of},
+    write_admission::WritePermit,
+    write_cost::cost_of,
 };
 use crate::core::{
     clock::Clock,
@@ -165,12 +167,13 @@ impl ServerHandle {
         &self.0.response_budget
     }
 
-    /// Waits until the budget allows the response of a read of few keys.
+    /// Waits until the budget allows the response of a read of few keys. `unread_bytes` are those of
+    /// the client's connection.
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] if it does not within the request timeout.
-    pub async fn admit_short_read(&self) -> Result<(), Unavailable> {
-        if self.0.response_budget.has_capacity() {
+    pub async fn admit_short_read(&self, unread_bytes: usize) -> Result<(), Unavailable> {
+        if self.0.response_budget.has_capacity() || self.0.response_budget.has_reserve_for(unread_bytes) {
             return Ok(());
         }
         self.admit(self.0.response_budget.wait_for_short_read()).await
@@ -283,7 +286,7 @@ impl ServerHandle {
         if self.0.node.status().committed.saturating_sub(self.0.progress.index()) > limits::APPLY_BACKLOG_MAX {
             return Err(Unavailable::TooManyRequests);
         }
-        let Some(cost) = cost_of(command) else { return Ok(None) };
+        let Some(cost) = cost_of(command, self.store()) else { return Ok(None) };
         Stage::Admission.begin();
         self.0.write_admission.admit(cost, queue, &self.0.clock, self.0.limits.request_timeout).await.map(Some)
     }
@@ -302,15 +305,14 @@ impl ServerHandle {
             self.0.pending_requests.answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
+        // Also counts if the client gives up.
+        let failed = scopeguard::guard((), |()| self.0.metrics.proposals_failed.inc());
         let Delivery { outcome, charge: _charge, times } =
             delivery.await.unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
         for (stage, time) in [Stage::ApplyQueue, Stage::Apply, Stage::Respond].into_iter().zip(times.into_iter().flatten()) {
             stage.began_at(time);
         }
-        if outcome.is_err() {
-            self.0.metrics.proposals_failed.inc();
-        }
-        outcome
+        outcome.inspect(|_| ScopeGuard::into_inner(failed))
     }
 
     /// Checks the size of an encoded proposal.
@@ -352,6 +354,7 @@ impl ServerHandle {
             Stage::Check.begin();
             Ok(())
         };
+        let failed = scopeguard::guard((), |()| self.0.metrics.read_indexes_failed.inc());
         let confirmed = match self.0.clock.timeout(self.0.limits.request_timeout, confirmed).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(match error {
@@ -361,7 +364,7 @@ impl ServerHandle {
             }),
             Err(_) => Err(Unavailable::Timeout),
         };
-        confirmed.inspect_err(|_| self.0.metrics.read_indexes_failed.inc())
+        confirmed.inspect(|()| ScopeGuard::into_inner(failed))
     }
 
     fn decides_alone(&self) -> bool {

@@ -66,6 +66,7 @@ mod watch_history;
 pub mod watch_loop;
 mod watch_queue;
 mod write_admission;
+mod write_cost;
 
 use crate::core::raft::{AppliedState, Committed, Configuration};
 

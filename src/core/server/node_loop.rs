@@ -540,7 +540,7 @@ impl NodeLoop {
 
     fn leadership_changed(&mut self, leadership: Leadership) {
         let Leadership { term, leader, is_self } = leadership;
-        tracing::info!(term, leader, is_self, "leadership changed");
+        tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
         self.reads.leader_changed(leader);
         self.forwarded.clear();
         self.leadership.send_replace(leadership);

@@ -9,6 +9,7 @@
 //! | large: above 1/32 of the budget | half; a single one may exceed it | waits before it is built, in the order of requests |
 //! | to other reads of many keys ("long") | a quarter | waits |
 //! | all others | a quarter more | waits |
+//! | the same, on connections without unread responses | a reserve of another quarter | waits |
 //!
 //! At most 8 long reads run at a time, 4 of them for one connection. A read that turns out to be
 //! large leaves them and takes one of 4 turns for large reads, so others never wait for it.
@@ -41,6 +42,8 @@ const LONG_READS_PER_CONNECTION: usize = 4;
 const LARGE_PART: usize = 4 * LONG_READS_MAX;
 /// Parts that the free memory for long responses has space for, at least.
 const PARTS_MIN: usize = 16;
+/// A connection with more unread bytes than this gets nothing of the reserve.
+const UNREAD_BYTES_FOR_RESERVE: usize = 256 * 1024;
 /// Bytes for each permit of the semaphore for large responses, which counts in 32 bits.
 const BYTES_PER_PERMIT: usize = 4096;
 
@@ -106,6 +109,11 @@ impl ResponseBudget {
     /// Whether a short read may start at once, which is the normal case.
     pub fn has_capacity(&self) -> bool {
         self.unread() < self.bytes_max / 2
+    }
+
+    /// Whether a short read may use the reserve. It is for connections that read their responses.
+    pub fn has_reserve_for(&self, unread_bytes: usize) -> bool {
+        unread_bytes < UNREAD_BYTES_FOR_RESERVE && self.unread() < self.bytes_max / 4 * 3
     }
 
     /// Waits until a short read may start.

@@ -15,16 +15,15 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use quorate_proto::etcdserverpb::{TxnRequest, request_op::Request};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-use super::Unavailable;
-use crate::core::{clock::Clock, state::apply::Command};
+use super::{Unavailable, write_cost::WriteCost};
+use crate::core::clock::Clock;
 
 /// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
-const CAPACITY: usize = 8192;
-/// Bytes that cost as much as an operation.
-const BYTES_PER_COST: usize = 4096;
+pub const CAPACITY: usize = 8192;
+/// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1 KiB.
+const WAITING_KIB_MAX: usize = 256 * 1024;
 /// How long a write waits in a long queue.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
@@ -36,6 +35,7 @@ pub struct WriteAdmission {
     capacity: Arc<Semaphore>,
     /// Each waiting write has a clone.
     waiting: Arc<()>,
+    waiting_kib: Semaphore,
     /// For writes without a connection.
     local: WriteQueue,
 }
@@ -49,18 +49,23 @@ pub type WritePermit = OwnedSemaphorePermit;
 
 impl Default for WriteAdmission {
     fn default() -> Self {
-        Self { capacity: Arc::new(Semaphore::new(CAPACITY)), waiting: Arc::default(), local: WriteQueue::default() }
+        Self {
+            capacity: Arc::new(Semaphore::new(CAPACITY)),
+            waiting: Arc::default(),
+            waiting_kib: Semaphore::new(WAITING_KIB_MAX),
+            local: WriteQueue::default(),
+        }
     }
 }
 
 impl WriteAdmission {
-    /// Waits until a write with this [`cost_of`] may be proposed.
+    /// Waits until a write with this cost may be proposed.
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] after [`WAIT_MAX`] in a long queue, or after `timeout`.
     pub async fn admit(
         &self,
-        cost: u32,
+        WriteCost { units: cost, bytes }: WriteCost,
         queue: Option<&WriteQueue>,
         clock: &Clock,
         timeout: Duration,
@@ -70,6 +75,7 @@ impl WriteAdmission {
         {
             return Ok(permit);
         }
+        let _memory = self.waiting_kib.try_acquire_many((bytes / 1024) as u32).map_err(|_| Unavailable::TooManyRequests)?;
         // In a box, so that writes that do not wait need no space for it.
         Box::pin(self.wait(cost, queue.unwrap_or(&self.local), clock, timeout)).await
     }
@@ -97,25 +103,6 @@ impl WriteAdmission {
     }
 }
 
-/// Returns the part of the capacity that a command takes. `None` if it has priority and never waits.
-pub fn cost_of(command: &Command) -> Option<u32> {
-    let operations = match command {
-        Command::Put(_) | Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
-        Command::Txn(txn) => count_operations(txn),
-        _ => return None,
-    };
-    // The largest write leaves space for others.
-    Some((1 + operations + command.body_len() / BYTES_PER_COST).min(CAPACITY / 2) as u32)
-}
-
-/// Counts the operations of a transaction with its larger branch.
-fn count_operations(txn: &TxnRequest) -> usize {
-    let [success, failure]: [usize; 2] = [&txn.success, &txn.failure].map(|ops| {
-        ops.iter().map(|op| if let Some(Request::RequestTxn(nested)) = &op.request { count_operations(nested) } else { 1 }).sum()
-    });
-    txn.compare.len() + success.max(failure)
-}
-
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
@@ -123,7 +110,7 @@ mod tests {
     use super::*;
     use crate::core::clock::{SimulatedClock, now};
 
-    const ALL: u32 = CAPACITY as u32;
+    const ALL: WriteCost = WriteCost { units: CAPACITY as u32, bytes: 0 };
     const TIMEOUT: Duration = Duration::from_secs(7);
 
     #[test]
@@ -146,8 +133,10 @@ mod tests {
         let time = Arc::new(SimulatedClock::new(start, 0));
         let (admission, clock) = (WriteAdmission::default(), Clock::Simulated(Arc::clone(&time)));
         let _full = admission.admit(ALL, None, &clock, TIMEOUT).now_or_never().unwrap().unwrap();
+        let huge = WriteCost { bytes: (WAITING_KIB_MAX + 1) * 1024, ..ALL };
+        assert!(admission.admit(huge, None, &clock, TIMEOUT).now_or_never().unwrap().is_err());
         let mut writes: Vec<_> =
-            (0..SHORT_QUEUE + 10).map(|_| Box::pin(admission.admit(1, None, &clock, TIMEOUT).fuse())).collect();
+            (0..SHORT_QUEUE + 10).map(|_| Box::pin(admission.admit(ALL, None, &clock, TIMEOUT).fuse())).collect();
         let mut refused_after = |wait| {
             time.set(start + wait, 0);
             writes.iter_mut().filter_map(FutureExt::now_or_never).filter(Result::is_err).count()

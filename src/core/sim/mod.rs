@@ -33,7 +33,8 @@ pub mod verify;
 
 mod administrator;
 mod applied_log;
-pub mod calls;
+pub mod backup;
+mod calls;
 mod changes;
 mod cluster;
 mod configurations;

@@ -196,7 +196,13 @@ impl Usage {
         Arc::strong_count(&self.calls) - 1
     }
 
-    fn unread_bytes(&self) -> usize {
+    /// Whether streams must send nothing more, because this connection has much unread data and memory
+    /// is short.
+    pub fn is_congested(&self) -> bool {
+        self.unread_bytes() > self.shared.budget.large_bytes() && self.shared.budget.excess() > 0
+    }
+
+    pub fn unread_bytes(&self) -> usize {
         self.unread_bytes.load(Ordering::Relaxed)
     }
 

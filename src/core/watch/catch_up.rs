@@ -103,13 +103,20 @@ impl WatchHub {
     fn serve(&mut self, slice: &Slice<'_>, from: i64, covered: i64) -> Result<(), WatchFault> {
         let (mut events_made, mut bytes_made) = (0, 0);
         let mut share: Option<Share> = None;
+        let mut full_stream = None;
         for index in self.next_to_serve(from, covered) {
             let watcher = &self.watchers[index];
             let from = watcher.reads_from();
             let of = (watcher.group, watcher.format, from);
             if share.as_ref().is_none_or(|share| share.of != of) {
                 if events_made >= SLICE_EVENTS || bytes_made >= SLICE_ENCODED_BYTES {
-                    return Ok(());
+                    if full_stream != Some(watcher.stream) {
+                        return Ok(());
+                    }
+                    // Otherwise each watcher of this stream would need a slice to find it full.
+                    self.behind.remove(&(from, index));
+                    self.block(index, from);
+                    continue;
                 }
                 let made = self.share(slice, of)?;
                 events_made += made.count;
@@ -128,6 +135,7 @@ impl WatchHub {
                 self.events_total += *count as u64;
                 self.enlist(index, covered + 1);
             } else {
+                full_stream = Some(self.watchers[index].stream);
                 self.block(index, from);
             }
         }

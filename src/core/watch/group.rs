@@ -11,6 +11,10 @@ use super::{
     ranges::{Keys, RangeIndex},
 };
 
+/// Matches of one revision above which only groups with [`FEW_MATCHES`] get it at once.
+const MATCHES_MAX: usize = 500_000;
+const FEW_MATCHES: usize = 8;
+
 pub(super) type GroupId = usize;
 
 pub(super) struct Group {
@@ -70,10 +74,18 @@ impl Groups {
 
     /// Fills `matched` of every group that has synced watchers and one of the changed keys. Adds
     /// these groups to `touched`.
-    pub fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) {
+    ///
+    /// Many changes may match many overlapping ranges. Returns the groups that must read this revision
+    /// from history then, in slices.
+    pub fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
+        let mut matches = 0;
         let Self { groups, by_key, by_range } = self;
         for (at, change) in revision.changes.iter().enumerate() {
+            if matches > MATCHES_MAX {
+                return self.match_few(revision, touched);
+            }
             let mut touch = |id: GroupId| {
+                matches += 1;
                 let group = &mut groups[id];
                 if group.synced.is_empty() {
                     return;
@@ -88,6 +100,28 @@ impl Groups {
             }
             by_range.search(&change.key, touch);
         }
+        Vec::new()
+    }
+
+    /// Begins [`Self::match_changes`] again, with little work for each group.
+    fn match_few(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
+        touched.clear();
+        let mut by_key: Vec<(&Bytes, u32)> = revision.changes.iter().map(|change| &change.key).zip(0..).collect();
+        by_key.sort_unstable();
+        let mut deferred = Vec::new();
+        for (id, group) in self.groups.iter_mut().filter(|(_, group)| !group.synced.is_empty()) {
+            let first = by_key.partition_point(|(key, _)| *key < group.keys.start());
+            let matching = by_key[first..].iter().take(FEW_MATCHES + 1).take_while(|(key, _)| group.keys.contains(key));
+            group.matched = matching.map(|(_, at)| *at).collect();
+            group.matched.sort_unstable();
+            if group.matched.len() > FEW_MATCHES {
+                group.matched.clear();
+                deferred.push(id);
+            } else if !group.matched.is_empty() {
+                touched.push(id);
+            }
+        }
+        deferred
     }
 
     fn insert(&mut self, keys: Keys) -> GroupId {

@@ -346,7 +346,7 @@ impl WatchHub {
     /// Sends one revision to the synced watchers.
     fn deliver(&mut self, changes: &RevisionChanges) -> Result<(), WatchFault> {
         let mut touched = std::mem::take(&mut self.touched);
-        self.groups.match_changes(changes, &mut touched);
+        let deferred = self.groups.match_changes(changes, &mut touched);
         let history = Arc::clone(&self.history);
         let mut events = RevisionEvents::new(history.as_ref(), changes);
         for id in touched.drain(..) {
@@ -355,6 +355,13 @@ impl WatchHub {
         self.touched = touched;
         self.block_refused(changes.revision);
         self.revision = changes.revision;
+        let watchers: Vec<usize> = deferred.iter().flat_map(|&id| &self.groups.get(id).synced).copied().collect();
+        for index in watchers {
+            if matches!(self.watchers[index].state, State::Synced { from, .. } if from <= changes.revision) {
+                self.unlist(index);
+                self.enlist(index, changes.revision);
+            }
+        }
         Ok(())
     }
 

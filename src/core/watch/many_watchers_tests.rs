@@ -119,3 +119,19 @@ fn only_as_many_blocked_watchers_try_as_may_fit() {
     let refusals = *rig.outlets[stream as usize].refusals.lock();
     assert!(refusals < 4 * COUNT, "{refusals} attempts for {COUNT} events");
 }
+
+#[test]
+fn wide_revision_reaches_overlapping_ranges_in_slices() {
+    const COUNT: usize = 800;
+    let mut rig = Rig::new();
+    let (stream, other) = (rig.open(2 * COUNT), rig.open(100));
+    (0..COUNT).for_each(|at| rig.hub.create(stream, range(&format!("a{at:05}"), "c")));
+    rig.hub.create(other, on("b799"));
+    rig.sent(stream);
+    rig.sent(other);
+    let keys: Vec<_> = (0..COUNT).map(|at| format!("b{at}")).collect();
+    rig.commit(&keys.iter().map(|key| put(key, "")).collect::<Vec<_>>());
+    assert_eq!((rig.sent(other).len(), rig.hub.facts().events_total), (1, 1));
+    rig.catch_up();
+    assert_eq!(rig.hub.facts().events_total as usize, 1 + COUNT * COUNT);
+}

@@ -3,12 +3,13 @@
 use std::{future::poll_fn, pin::Pin};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
         AuthRoleAddRequest, AuthUserGrantRoleRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
-        LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
+        LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse,
+        WatchCreateRequest, WatchRequest,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
         watch_request::RequestUnion,
@@ -16,9 +17,11 @@ use quorate_proto::{
 };
 use tonic::{Code, Status};
 
+use super::CASE_WITHIN;
 use crate::{
     auth::{self, NO_USER, with_token},
-    common::Clients,
+    common::{Clients, header_revision, wait_until},
+    monitoring::get as get_path,
     robust::stalled_clients::{call, connection},
 };
 
@@ -45,6 +48,8 @@ pub const CASES: &[Case] = &[
     Case { name: "previous values of puts", run: |c| Box::pin(previous_values(c)) },
     Case { name: "many large values", run: |c| Box::pin(many_large(c)) },
     Case { name: "a put that matches many watches", run: |c| Box::pin(watches_of_many_ranges(c)) },
+    Case { name: "many transactions that compare all keys", run: |c| Box::pin(concurrent_compares(c)) },
+    Case { name: "watches that are not read", run: |c| Box::pin(unread_watches(c)) },
     Case { name: "a lease of many keys", run: |c| Box::pin(lease_of_many(c)) },
     Case { name: "a lease under many permissions", run: |c| Box::pin(lease_under_many_permissions(c)) },
 ];
@@ -336,6 +341,34 @@ async fn watches_of_many_ranges(client: &mut LoadClient) {
     }
 }
 
+/// Each transaction is small, but blocks all other writes for a moment.
+async fn concurrent_compares(client: &mut LoadClient) {
+    let mut compare = Compare { key: "k".into(), range_end: "l".into(), ..Default::default() };
+    compare.set_result(CompareResult::Greater);
+    let request =
+        TxnRequest { compare: vec![compare], success: list([Request::RequestPut(put("compared", ""))]), ..Default::default() };
+    let calls =
+        (0..client.ops / 100).map(async |_| client.clients.kv.clone().txn(with_token(&client.token, request.clone())).await);
+    for refused in join_all(calls).await.into_iter().filter_map(Result::err) {
+        assert_eq!(refused.message(), "etcdserver: too many requests");
+    }
+}
+
+/// Each stream asks for the history of a large value. The server must close the connection before
+/// their buffers use up the memory.
+async fn unread_watches(client: &mut LoadClient) {
+    let start_revision = header_revision(&client.txn(TxnRequest::default()).await.unwrap().header);
+    client.put_large().await;
+    let create = WatchCreateRequest { key: LARGE.into(), start_revision, ..Default::default() };
+    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let clients = Clients::to(&client.endpoint).await;
+    let calls = (0..1_200)
+        .map(async |_| clients.watch.clone().watch(with_token(&client.token, tokio_stream::once(request.clone()))).await);
+    let _unread = join_all(calls).await;
+    let is_closed = async || get_path(&client.endpoint, "/metrics").await.1.to_string().contains("connections_closed_total");
+    wait_until(CASE_WITHIN, "the connection is closed", is_closed).await;
+}
+
 /// For each put with a lease and each renewal, the server checks write permission for all keys of
 /// the lease.
 async fn lease_of_many(client: &mut LoadClient) {
@@ -352,6 +385,10 @@ async fn lease_of_many(client: &mut LoadClient) {
     while let Some(answer) = in_flight.next().await {
         answer.unwrap();
     }
+    let with_keys = || with_token(&client.token, LeaseTimeToLiveRequest { id: LEASE, keys: true });
+    let lists = (0..16)
+        .map(async |_| client.clients.lease.clone().lease_time_to_live(with_keys()).await.unwrap().into_inner().keys.len());
+    assert_eq!(join_all(lists).await, [client.keys; 16]);
     let renewals = tokio_stream::iter(vec![LeaseKeepAliveRequest { id: LEASE }; 1_000]);
     let mut answers = client.clients.lease.lease_keep_alive(with_token(&client.token, renewals)).await.unwrap().into_inner();
     while let Some(answer) = answers.message().await.unwrap() {

@@ -109,6 +109,9 @@ async fn clients_move_from_a_running_etcd() {
     // The new cluster has the users, and refuses writes.
     let mut ours = target.clients().await;
     let our_token = auth::log_in(&mut ours, "root").await;
+    let renewal = tokio_stream::once(quorate_proto::etcdserverpb::LeaseKeepAliveRequest { id: 77 });
+    let mut renewed = ours.lease.lease_keep_alive(with_token(&our_token, renewal)).await.unwrap().into_inner();
+    assert_eq!(renewed.message().await.unwrap_err().code(), Code::Unavailable, "the lease has not expired");
     let refused = ours.kv.put(with_token(&our_token, late.clone())).await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition);
     assert!(refused.message().contains("receives data"), "{refused}");
@@ -313,4 +316,19 @@ async fn a_wrong_cluster_can_be_corrected() {
     let kept = range_all(&mut target.clients().await).await.unwrap().kvs;
     assert_eq!(kept, range_all(&mut used).await.unwrap().kvs);
     assert!(fail(&other, &target, &["--abort"]).contains("receives data from cluster"));
+}
+
+/// etcd 3.5.1 drops a delete at the compact revision, so a watch cannot copy it.
+#[tokio::test]
+async fn compaction_of_one_more_revision_is_noticed() {
+    let (source, target) = (etcd(1).await, Cluster::single().await);
+    let change = |words: &[&str]| quorate(&[&["--endpoints", &source.endpoints()[0]], words].concat());
+    change(&["put", "deleted", "v"]);
+    change(&["compaction", "2", "--physical"]);
+    drop(Copying::start(&source, &target));
+    change(&["del", "deleted"]);
+    change(&["compaction", "3", "--physical"]);
+    change(&["put", "kept", "v"]);
+    run(&source, &target, &["--finish"]);
+    assert_eq!(range_all(&mut target.clients().await).await.unwrap().count, 1);
 }

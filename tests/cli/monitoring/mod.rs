@@ -29,7 +29,7 @@ use crate::{
 /// Far above the time for anything here.
 const WITHIN: Duration = Duration::from_secs(60);
 
-async fn get(endpoint: &str, path: &str) -> (u16, Value) {
+pub async fn get(endpoint: &str, path: &str) -> (u16, Value) {
     read(send(endpoint, Request::get(path).header("host", "localhost").body(Full::<Bytes>::default()).unwrap()).await).await
 }
 

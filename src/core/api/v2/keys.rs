@@ -73,7 +73,7 @@ async fn propose(server: &ServerHandle, credentials: &RequestCredentials, write:
         // Apply checks this again. Here it keeps clients without permission from filling the log.
         let caller = credentials.authorize(server, |auth, author| write.scope(auth, author).map(drop)).await?;
         check_space(server, cost(write)).await?;
-        server.admit_short_read().await?;
+        server.admit_short_read(credentials.unread_bytes()).await?;
         Ok(caller)
     };
     match audited::propose(server, credentials, write, check, |write| Command::Tree(Box::new(write))).await?? {
@@ -92,7 +92,7 @@ async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, creden
     if parameters.quorum {
         server.linearizable().await?;
     }
-    server.admit_short_read().await?;
+    server.admit_short_read(credentials.unread_bytes()).await?;
     let author = credentials.caller(server).await?.author;
     let users = users_version(server);
     let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;

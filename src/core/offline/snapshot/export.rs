@@ -69,7 +69,9 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), Snapshot
         }
         Export::Member(paths) => {
             let scratch = tempfile::tempdir_in(part).map_err(io_at(part))?;
-            let state = Survivor::open(paths)?.copy_state(&scratch.path().join("state.mdb"))?;
+            let member = Survivor::open(paths)?;
+            disk_space::check_file(part, member.state.sizes()?.in_use)?;
+            let state = member.copy_state(&scratch.path().join("state.mdb"))?;
             let disk = state.read()?;
             write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?;
         }

@@ -4,6 +4,7 @@ use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
     peer::LeaseTimeToLiveReply,
 };
+use tokio::task::spawn_blocking;
 
 use super::{
     super::{ServerHandle, Unavailable},
@@ -73,6 +74,12 @@ impl ServerHandle {
         Ok(Some(ttls))
     }
 
+    /// Whether listing the keys of a lease takes too long for a thread that serves clients.
+    pub fn has_many_keys(&self, id: i64) -> bool {
+        const MANY_KEYS: usize = 2000;
+        self.state().lessor.read().get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
+    }
+
     /// Returns the remaining time of a lease if this member leads, else `None`.
     ///
     /// # Errors
@@ -88,13 +95,15 @@ impl ServerHandle {
             // Catches up, as for renewals.
             self.linearizable().await?;
         }
-        let lessor = self.state().lessor.read();
-        let Some(lease) = lessor.get(id) else {
+        let server = self.clone();
+        let read = move || {
+            server.state().lessor.read().get(id).map(|lease| (lease.granted_secs, if keys { lease.keys() } else { Vec::new() }))
+        };
+        let found =
+            if keys && self.has_many_keys(id) { spawn_blocking(read).await.map_err(|_| Unavailable::Stopped)? } else { read() };
+        let Some((granted_ttl_secs, keys)) = found else {
             return Ok(Some(LeaseTimeToLiveReply { ttl_secs: -1, ..LeaseTimeToLiveReply::default() }));
         };
-        let granted_ttl_secs = lease.granted_secs;
-        let keys = if keys { lease.keys() } else { Vec::new() };
-        drop(lessor);
         let Some(left) = self.leases().time_left(id, self.clock().now()) else { return Ok(None) };
         Ok(Some(LeaseTimeToLiveReply { ttl_secs: left.as_secs().cast_signed(), granted_ttl_secs, keys }))
     }

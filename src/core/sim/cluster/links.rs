@@ -8,6 +8,7 @@ use super::{Cluster, Event};
 use crate::core::{
     peer::{Inbound, SnapshotReceiver, SnapshotSender, message_type},
     server::BackendSnapshotSource,
+    sim::backup::check_backup,
     sim::{
         member::Process,
         network::Nanos,
@@ -166,6 +167,7 @@ impl Cluster {
     }
 
     fn send_snapshot(&mut self, from: usize, to: usize, message: wire::Message) {
+        self.check_backup(from);
         let member = &self.members[from];
         let Some(process) = &member.process else { return };
         let store = process.assembly.server.store();
@@ -383,6 +385,17 @@ impl Cluster {
         let replies = std::mem::take(&mut *self.replies.borrow_mut());
         for (to, incarnation, delay, reply) in replies {
             self.schedule_after(delay, Event::Link(LinkEvent::Reply { to, incarnation, reply }));
+        }
+    }
+}
+
+impl Cluster {
+    /// Checks a backup of the state that a member is about to send. It is often being compacted or
+    /// defragmented then, or members change.
+    fn check_backup(&mut self, at: usize) {
+        let Some(process) = &self.members[at].process else { return };
+        if let Err(error) = check_backup(Arc::clone(&process.assembly.server.store().backend().state().durable)) {
+            self.finding(format!("a backup of member {} is wrong: {error}", self.members[at].id));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Bugs around a step of the apply thread: they change its input, or the state that it leaves.
 
-use std::{mem, sync::Arc};
+use std::{mem, sync::Arc, time::Instant};
 
 use super::{
     super::{member::ELECTION, session::ROOT},
@@ -112,7 +112,7 @@ fn shorten_leases(assembly: &mut Assembly) -> Result<bool, Fault> {
 
 fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
     let Ok(task) = assembly.apply.tasks.try_recv() else { return Ok(false) };
-    if matches!(task, ApplyTask::InstallSnapshot { .. }) {
+    if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
         assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(assembly.server.store())))).0;
     }
     let before = assembly.server.store().current_revision();
@@ -139,14 +139,14 @@ fn change_proposals(assembly: &mut Assembly, mut change: impl FnMut(&mut Proposa
 /// Calls `visit` with each entry of the next step, and then runs the step.
 fn visit_entries(assembly: &mut Assembly, visit: impl FnMut(&mut Committed)) -> Result<bool, Fault> {
     let Ok(mut task) = assembly.apply.tasks.try_recv() else { return Ok(false) };
-    if let ApplyTask::Entries(entries) = &mut task {
+    if let ApplyTask::Entries(entries) = &mut task.1 {
         entries.iter_mut().for_each(visit);
     }
     run_task(assembly, task)
 }
 
 /// Runs a task that was taken from the queue of the apply thread.
-fn run_task(assembly: &mut Assembly, task: ApplyTask) -> Result<bool, Fault> {
+fn run_task(assembly: &mut Assembly, task: (Instant, ApplyTask)) -> Result<bool, Fault> {
     let (sender, receiver) = crossbeam_channel::bounded(1);
     sender.send(task).expect("the receiver exists");
     let queue = mem::replace(&mut assembly.apply.tasks, receiver);

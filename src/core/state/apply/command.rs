@@ -99,7 +99,7 @@ impl Command {
             Self::ClusterOrigin(_) => "ClusterOriginSet",
             Self::Migration(_) => "Migration",
             Self::Auth(_) => "Auth",
-Self::Tree(_) => "V2",
+            Self::Tree(_) => "V2",
         }
     }
 

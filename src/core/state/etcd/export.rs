@@ -128,7 +128,7 @@ impl Buckets for ForNewCluster<'_> {
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         match &*self.bucket {
             META if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) => {
-                self.rows.extend([(key.to_vec(), value.to_vec())])
+                self.rows.extend([(key.to_vec(), value.to_vec())]);
             }
             META | CLUSTER | MEMBERS | MEMBERS_REMOVED => {}
             _ => self.file.row(key, value)?,

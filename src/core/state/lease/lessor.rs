@@ -34,6 +34,10 @@ impl Lease {
         self.keys.keys().map(|key| Bytes::copy_from_slice(key)).collect()
     }
 
+    pub fn key_count(&self) -> usize {
+        self.keys.len()
+    }
+
     /// The seconds that a new leader must wait at least before the lease expires.
     pub fn seconds_left(&self) -> i64 {
         if self.remaining_secs > 0 { self.remaining_secs } else { self.granted_secs }

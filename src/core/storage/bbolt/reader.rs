@@ -48,6 +48,19 @@ impl ReadAt for File {
     }
 }
 
+impl ReadAt for &[u8] {
+    fn length(&self) -> io::Result<u64> {
+        Ok(self.len() as u64)
+    }
+
+    fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let from = usize::try_from(at).unwrap_or(usize::MAX).min(self.len());
+        let found = self[from..].get(..buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        buffer.copy_from_slice(found);
+        Ok(())
+    }
+}
+
 /// An open bbolt file.
 pub struct Database<F> {
     file: F,

@@ -3,24 +3,11 @@
 use std::{collections::BTreeMap, io};
 
 use super::{
-    BboltError, Database, ReadAt, Result,
+    BboltError, Database, Result,
     digest::{DigestWriter, verify},
     layout::{BRANCH, PAGE_BYTES, PageHeader},
     measure, write,
 };
-
-impl ReadAt for &[u8] {
-    fn length(&self) -> io::Result<u64> {
-        Ok(self.len() as u64)
-    }
-
-    fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
-        let from = usize::try_from(at).unwrap().min(self.len());
-        let found = self[from..].get(..buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
-        buffer.copy_from_slice(found);
-        Ok(())
-    }
-}
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 type Contents = BTreeMap<Vec<u8>, Rows>;
