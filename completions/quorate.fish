@@ -26,12 +26,12 @@ end
 
 complete -c quorate -n "__fish_quorate_needs_command" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_needs_command" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_needs_command" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_needs_command" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_needs_command" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_needs_command" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_needs_command" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_needs_command" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l cert -d 'Certificate file that identifies this client' -r
@@ -43,7 +43,7 @@ complete -c quorate -n "__fish_quorate_needs_command" -l password -d 'Password o
 complete -c quorate -n "__fish_quorate_needs_command" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_needs_command" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_needs_command" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_needs_command" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_needs_command" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "put" -d 'Put a key into the store'
@@ -54,7 +54,7 @@ complete -c quorate -n "__fish_quorate_needs_command" -f -a "watch" -d 'Watch a 
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "compaction" -d 'Compact the history up to a revision'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "lease" -d 'Grant, renew, list and revoke leases'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "member" -d 'List and change the members of the cluster'
-complete -c quorate -n "__fish_quorate_needs_command" -f -a "discovery" -d 'Make, inspect and delete tokens by which the members of a new cluster find each other'
+complete -c quorate -n "__fish_quorate_needs_command" -f -a "discovery" -d 'Create, inspect and delete tokens by which the members of a new cluster find each other'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "endpoint" -d 'Ask each endpoint about its health, status or hash'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "move-leader" -d 'Transfer leadership to another member'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "alarm" -d 'List and disarm alarms'
@@ -65,7 +65,7 @@ complete -c quorate -n "__fish_quorate_needs_command" -f -a "auth" -d 'Enable, d
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "user" -d 'Manage users'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "role" -d 'Manage roles'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "lock" -d 'Hold a lock while a command runs, or until a signal'
-complete -c quorate -n "__fish_quorate_needs_command" -f -a "elect" -d 'Stand for election, or watch who leads'
+complete -c quorate -n "__fish_quorate_needs_command" -f -a "elect" -d 'Campaign in an election, or observe its leader'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "version" -d 'Print the version'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "options" -d 'List the global options'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "completion" -d 'Print the completion script of a shell'
@@ -76,15 +76,15 @@ complete -c quorate -n "__fish_quorate_needs_command" -f -a "recover" -d 'Recove
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "cert" -d 'Check TLS files'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "generate" -d 'Write completion scripts or manual pages to a directory'
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l lease -d 'Lease to attach to the key, in hexadecimal' -r
-complete -c quorate -n "__fish_quorate_using_subcommand put" -l ttl -d 'Delete the key after this many seconds, by a new lease that is printed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand put" -l ttl -d 'Delete the key after this many seconds, using a new lease whose id is printed' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand put" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand put" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand put" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand put" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand put" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand put" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l cert -d 'Certificate file that identifies this client' -r
@@ -99,7 +99,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand put" -l prev-kv -d 'Retu
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l ignore-value -d 'Keep the value that the key has'
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l ignore-lease -d 'Keep the lease that the key has'
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand put" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand put" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand put" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand put" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l consistency -d 'Linearizable (l) or serializable (s)' -r
@@ -113,12 +113,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand get" -l min-mod-rev -d '
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l max-mod-rev -d 'Largest modification revision' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand get" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand get" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand get" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand get" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand get" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand get" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l cert -d 'Certificate file that identifies this client' -r
@@ -134,19 +134,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand get" -l from-key -d 'Get
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l keys-only -d 'Get only the keys'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l count-only -d 'Get only the count, for the output format fields'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l print-value-only -d 'Print only values, for the output format simple'
-complete -c quorate -n "__fish_quorate_using_subcommand get" -l stream -d 'Have the answer streamed in pieces'
+complete -c quorate -n "__fish_quorate_using_subcommand get" -l stream -d 'Stream the response in chunks'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand get" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand get" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand del" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand del" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand del" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand del" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand del" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand del" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l cert -d 'Certificate file that identifies this client' -r
@@ -160,19 +160,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand del" -l discovery-srv-na
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l prefix -d 'Delete the keys that begin with the key'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l prev-kv -d 'Return the deleted key-value pairs'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l from-key -d 'Delete the keys that are greater than or equal to the key'
-complete -c quorate -n "__fish_quorate_using_subcommand del" -l range -d 'Delete the range from one key to the other without waiting for second thoughts'
+complete -c quorate -n "__fish_quorate_using_subcommand del" -l range -d 'Delete a range of keys without the warning and the delay of 2 seconds'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand del" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand del" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand del" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand txn" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand txn" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand txn" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand txn" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand txn" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand txn" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l cert -d 'Certificate file that identifies this client' -r
@@ -185,18 +185,18 @@ complete -c quorate -n "__fish_quorate_using_subcommand txn" -s d -l discovery-s
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -s i -l interactive -d 'Prompt for each block'
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand txn" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand txn" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand txn" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l rev -d 'Revision to start at, 0 for now' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand watch" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand watch" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand watch" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand watch" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand watch" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand watch" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l cert -d 'Certificate file that identifies this client' -r
@@ -210,19 +210,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand watch" -l discovery-srv-
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -s i -l interactive -d 'Read watch and progress commands from standard input'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l prefix -d 'Watch the keys that begin with the key'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l prev-kv -d 'Get the key-value pair as it was before the event, too'
-complete -c quorate -n "__fish_quorate_using_subcommand watch" -l progress-notify -d 'Have the server tell from time to time how far the watch has come'
+complete -c quorate -n "__fish_quorate_using_subcommand watch" -l progress-notify -d 'Request periodic progress notifications from the server'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand watch" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand watch" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l cert -d 'Certificate file that identifies this client' -r
@@ -233,19 +233,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l user -d '
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l physical -d 'Wait until the old revisions are gone from the disk'
+complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l physical -d 'Wait until the old revisions are removed from the disk'
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand compaction" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l cert -d 'Certificate file that identifies this client' -r
@@ -257,22 +257,22 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "grant" -d 'Grant a lease'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "revoke" -d 'Revoke a lease, which deletes the keys attached to it'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "timetolive" -d 'Print how long a lease has still to live'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "timetolive" -d 'Print the remaining time to live of a lease'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "list" -d 'List all leases'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and not __fish_seen_subcommand_from grant revoke timetolive list keep-alive" -f -a "keep-alive" -d 'Keep a lease alive'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l cert -d 'Certificate file that identifies this client' -r
@@ -284,17 +284,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from grant" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l cert -d 'Certificate file that identifies this client' -r
@@ -306,17 +306,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from revoke" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l cert -d 'Certificate file that identifies this client' -r
@@ -329,17 +329,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l keys -d 'Get the keys attached to the lease, too'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from timetolive" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l cert -d 'Certificate file that identifies this client' -r
@@ -351,17 +351,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l cert -d 'Certificate file that identifies this client' -r
@@ -372,19 +372,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l once -d 'Renew once and end'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l once -d 'Renew once and exit'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lease; and __fish_seen_subcommand_from keep-alive" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l cert -d 'Certificate file that identifies this client' -r
@@ -396,7 +396,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_s
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and not __fish_seen_subcommand_from add replace remove update list promote" -f -a "add" -d 'Add a member to the cluster'
@@ -409,12 +409,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l timeout -d 'Time limit for the whole command' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l cert -d 'Certificate file that identifies this client' -r
@@ -427,21 +427,21 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l learner -d 'Add a learner, which does not vote'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l wait -d 'Add a learner, wait until it has caught up, and promote it; with --learner do not promote it'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l peer-urls -d 'Peer URLs of the new member, separated by commas' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l timeout -d 'Time limit for the whole command' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l cert -d 'Certificate file that identifies this client' -r
@@ -452,20 +452,20 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from replace" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l timeout -d 'Time to try again while the cluster is not well' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l timeout -d 'Time limit for retries while the cluster is unhealthy' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l cert -d 'Certificate file that identifies this client' -r
@@ -476,21 +476,21 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l even-if-quorum-is-lost -d 'Remove it even if the rest has no quorum then, and can decide nothing until members come back'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l even-if-quorum-is-lost -d 'Remove the member even if the cluster loses its quorum until other members return'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l peer-urls -d 'New peer URLs of the member, separated by commas' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l cert -d 'Certificate file that identifies this client' -r
@@ -501,20 +501,20 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from update" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l consistency -d 'Linearizable (l) or serializable (s)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l cert -d 'Certificate file that identifies this client' -r
@@ -525,19 +525,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l detail -d 'Ask each member how it is: role, health, how far behind, version, size'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l detail -d 'Show the status of each member: role, health, lag, version, size'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l cert -d 'Certificate file that identifies this client' -r
@@ -548,19 +548,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand member; and __fish_seen_subcommand_from promote" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l cert -d 'Certificate file that identifies this client' -r
@@ -572,22 +572,22 @@ complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fis
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -f -a "new" -d 'Make a token for a new cluster and print it'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -f -a "new" -d 'Create a token for a new cluster and print it'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -f -a "show" -d 'Show the size of a token\'s cluster and the members that have registered'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -f -a "delete" -d 'Delete a token and what has registered under it'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and not __fish_seen_subcommand_from new show delete" -f -a "delete" -d 'Delete a token and its member registrations'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l size -d 'Number of members that the cluster begins with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l token -d 'Token to use; a random one when not given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l cert -d 'Certificate file that identifies this client' -r
@@ -599,17 +599,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from new" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l cert -d 'Certificate file that identifies this client' -r
@@ -621,17 +621,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l cert -d 'Certificate file that identifies this client' -r
@@ -643,17 +643,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand discovery; and __fish_seen_subcommand_from delete" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l cert -d 'Certificate file that identifies this client' -r
@@ -666,7 +666,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l cluster -d 'Ask all members of the cluster'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -f -a "health" -d 'Check the health of each endpoint'
@@ -674,12 +674,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and not __fish_seen_subcommand_from health status hashkv" -f -a "hashkv" -d 'Print the hash of the history at each endpoint'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l cert -d 'Certificate file that identifies this client' -r
@@ -691,18 +691,18 @@ complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -l cluster -d 'Ask all members of the cluster'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from health" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l cert -d 'Certificate file that identifies this client' -r
@@ -714,19 +714,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -l cluster -d 'Ask all members of the cluster'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l rev -d 'Newest revision to hash, 0 for the present one' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l rev -d 'Newest revision to hash, 0 for the current revision' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l cert -d 'Certificate file that identifies this client' -r
@@ -738,18 +738,18 @@ complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -l cluster -d 'Ask all members of the cluster'
 complete -c quorate -n "__fish_quorate_using_subcommand endpoint; and __fish_seen_subcommand_from hashkv" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l cert -d 'Certificate file that identifies this client' -r
@@ -760,19 +760,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l user -d 
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l dry-run -d 'Print the steps without doing them'
+complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l dry-run -d 'Print the steps without running them'
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand move-leader" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l cert -d 'Certificate file that identifies this client' -r
@@ -784,19 +784,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -f -a "list" -d 'List all alarms'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and not __fish_seen_subcommand_from list disarm" -f -a "disarm" -d 'Disarm all alarms'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l cert -d 'Certificate file that identifies this client' -r
@@ -808,17 +808,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l cert -d 'Certificate file that identifies this client' -r
@@ -830,17 +830,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand alarm; and __fish_seen_subcommand_from disarm" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l cert -d 'Certificate file that identifies this client' -r
@@ -853,17 +853,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand defrag" -s d -l discover
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l cluster -d 'Defragment all members of the cluster'
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand defrag" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l cert -d 'Certificate file that identifies this client' -r
@@ -875,7 +875,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -f -a "save" -d 'Save a snapshot of one member to a file'
@@ -884,12 +884,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and not __fish_seen_subcommand_from save status hashkv restore" -f -a "restore" -d 'Make the data directory of a new cluster\'s member from a snapshot'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l cert -d 'Certificate file that identifies this client' -r
@@ -901,17 +901,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from save" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l cert -d 'Certificate file that identifies this client' -r
@@ -923,18 +923,18 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l rev -d 'Newest revision to hash, 0 for the last one' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l cert -d 'Certificate file that identifies this client' -r
@@ -946,25 +946,25 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from hashkv" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l data-dir -d 'Data directory to write, absent or empty; by default the member\'s name with ".etcd"' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l name -d 'Set the name of the member that the directory is for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-advertise-peer-urls -d 'Tell the other members to reach this one at these URLs' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-advertise-peer-urls -d 'Advertise these URLs to the other members' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-cluster-token -d 'Tell this cluster from others by this text' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-cluster-token -d 'Set a token that distinguishes this cluster from others' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l wal-dir -d 'Write the raft log to this directory instead, absent or empty' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l bump-revision -d 'Raise the revision by so much; needs --mark-compacted' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l bump-revision -d 'Raise the revision by this amount; needs --mark-compacted' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l initial-memory-map-size -d 'Not used; etcd\'s initial size of the memory map' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l cert -d 'Certificate file that identifies this client' -r
@@ -978,17 +978,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l mark-compacted -d 'Mark all history as compacted, so that watches from an old revision end with an error; needs --bump-revision'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l skip-hash-check -d 'Accept a file without a SHA-256 at its end, such as the database file of a member'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand snapshot; and __fish_seen_subcommand_from restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l cert -d 'Certificate file that identifies this client' -r
@@ -1000,7 +1000,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_seen_subcommand_from import export live" -f -a "import" -d 'Make the data directory of a new cluster\'s member from that of an etcd member, or from a snapshot'
@@ -1009,19 +1009,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and not __fish_
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l from-wal-dir -d 'Directory of the etcd member\'s write-ahead log, if it is not in PATH' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l data-dir -d 'Data directory to write, absent or empty; by default the member\'s name with ".etcd"' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l name -d 'Set the name of the member that the directory is for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l initial-advertise-peer-urls -d 'Tell the other members to reach this one at these URLs' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l initial-advertise-peer-urls -d 'Advertise these URLs to the other members' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l initial-cluster-token -d 'Tell this cluster from others by this text' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l initial-cluster-token -d 'Set a token that distinguishes this cluster from others' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l wal-dir -d 'Write the raft log to this directory instead, absent or empty' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l bump-revision -d 'Raise the revision by so much; needs --mark-compacted' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l bump-revision -d 'Raise the revision by this amount; needs --mark-compacted' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l cert -d 'Certificate file that identifies this client' -r
@@ -1034,23 +1034,23 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l mark-compacted -d 'Mark all history as compacted, so that watches from an old revision end with an error; needs --bump-revision'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from import" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l from-wal-dir -d 'Directory of the member\'s raft log, if it is not in PATH' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l data-dir -d 'Data directory to write, absent or empty; by default the member\'s name with ".etcd"' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l name -d 'Set the name of the member that the directory is for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l initial-advertise-peer-urls -d 'Tell the other members to reach this one at these URLs' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l initial-advertise-peer-urls -d 'Advertise these URLs to the other members' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l initial-cluster-token -d 'Tell this cluster from others by this text' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l initial-cluster-token -d 'Set a token that distinguishes this cluster from others' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l cert -d 'Certificate file that identifies this client' -r
@@ -1062,10 +1062,10 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from export" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l from -d 'Addresses of the members to copy from, by comma' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l from -d 'Addresses of the members to copy from, separated by commas' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l max-freeze -d 'Longest time for which --finish may refuse writes; then it gives up and releases the source' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l temp-dir -d 'Directory for snapshots of the source; it needs space for its database' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l from-user -d 'User of the source with the role root: name[:password]; also for the new cluster, unless --user is given' -r
@@ -1074,12 +1074,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l from-key -d 'Key file of that certificate' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l cert -d 'Certificate file that identifies this client' -r
@@ -1095,17 +1095,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l status -d 'Show how far the new cluster is behind'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l from-insecure-skip-tls-verify -d 'Do not verify the source\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand migrate; and __fish_seen_subcommand_from live" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l cert -d 'Certificate file that identifies this client' -r
@@ -1117,7 +1117,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -f -a "enable" -d 'Enable authentication; the user root must exist'
@@ -1125,12 +1125,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and not __fish_seen_subcommand_from enable disable status" -f -a "status" -d 'Show whether authentication is enabled'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l cert -d 'Certificate file that identifies this client' -r
@@ -1142,17 +1142,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from enable" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l cert -d 'Certificate file that identifies this client' -r
@@ -1164,17 +1164,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from disable" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l cert -d 'Certificate file that identifies this client' -r
@@ -1186,17 +1186,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand auth; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l cert -d 'Certificate file that identifies this client' -r
@@ -1208,7 +1208,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and not __fish_seen_subcommand_from add delete get list passwd grant-role revoke-role" -f -a "add" -d 'Add a user'
@@ -1222,12 +1222,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l new-user-password -d 'Password of the new user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l cert -d 'Certificate file that identifies this client' -r
@@ -1238,19 +1238,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l no-password -d 'Add a user without password, known by a certificate alone'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l no-password -d 'Add a user without password, authenticated only by a certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l cert -d 'Certificate file that identifies this client' -r
@@ -1262,17 +1262,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from delete" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l cert -d 'Certificate file that identifies this client' -r
@@ -1285,17 +1285,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l detail -d 'Show what each role grants'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l cert -d 'Certificate file that identifies this client' -r
@@ -1307,18 +1307,18 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l interactive -d 'Ask for the password at the terminal; otherwise it is read from standard input' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l cert -d 'Certificate file that identifies this client' -r
@@ -1330,17 +1330,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from passwd" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l cert -d 'Certificate file that identifies this client' -r
@@ -1352,17 +1352,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from grant-role" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l cert -d 'Certificate file that identifies this client' -r
@@ -1374,17 +1374,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand user; and __fish_seen_subcommand_from revoke-role" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l cert -d 'Certificate file that identifies this client' -r
@@ -1396,7 +1396,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -f -a "add" -d 'Add a role'
@@ -1407,12 +1407,12 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_see
 complete -c quorate -n "__fish_quorate_using_subcommand role; and not __fish_seen_subcommand_from add delete get list grant-permission revoke-permission" -f -a "revoke-permission" -d 'Revoke a permission from a role'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l cert -d 'Certificate file that identifies this client' -r
@@ -1424,17 +1424,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l cert -d 'Certificate file that identifies this client' -r
@@ -1446,17 +1446,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from delete" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l cert -d 'Certificate file that identifies this client' -r
@@ -1468,17 +1468,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l cert -d 'Certificate file that identifies this client' -r
@@ -1490,17 +1490,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l cert -d 'Certificate file that identifies this client' -r
@@ -1512,19 +1512,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l prefix -d 'All keys that begin with the key'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l from-key -d 'All keys from the key on'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l from-key -d 'All keys that are greater than or equal to the key'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from grant-permission" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l cert -d 'Certificate file that identifies this client' -r
@@ -1536,20 +1536,20 @@ complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_su
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l prefix -d 'All keys that begin with the key'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l from-key -d 'All keys from the key on'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l from-key -d 'All keys that are greater than or equal to the key'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand role; and __fish_seen_subcommand_from revoke-permission" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l ttl -d 'Time to live of the lock\'s lease, in seconds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lock" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lock" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lock" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lock" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lock" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand lock" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l cert -d 'Certificate file that identifies this client' -r
@@ -1560,19 +1560,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand lock" -l user -d 'User t
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand lock" -l fenced -d 'Give what guards writes with the lock'
+complete -c quorate -n "__fish_quorate_using_subcommand lock" -l fenced -d 'Provide a fencing token and a compare for guarded writes'
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand lock" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand lock" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand lock" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand elect" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand elect" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand elect" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand elect" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand elect" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand elect" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l cert -d 'Certificate file that identifies this client' -r
@@ -1583,19 +1583,19 @@ complete -c quorate -n "__fish_quorate_using_subcommand elect" -l user -d 'User 
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l discovery-srv-name -d 'Service name to ask DNS for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand elect" -s l -l listen -d 'Print who leads instead of standing for election'
+complete -c quorate -n "__fish_quorate_using_subcommand elect" -s l -l listen -d 'Print the leader instead of campaigning'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand elect" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand elect" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand version" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand version" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand version" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand version" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand version" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand version" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l cert -d 'Certificate file that identifies this client' -r
@@ -1607,17 +1607,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand version" -l password -d 
 complete -c quorate -n "__fish_quorate_using_subcommand version" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand version" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand version" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand version" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand options" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand options" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand options" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand options" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand options" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand options" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l cert -d 'Certificate file that identifies this client' -r
@@ -1629,17 +1629,17 @@ complete -c quorate -n "__fish_quorate_using_subcommand options" -l password -d 
 complete -c quorate -n "__fish_quorate_using_subcommand options" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand options" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand options" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand options" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand options" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
-complete -c quorate -n "__fish_quorate_using_subcommand completion" -l dial-timeout -d 'Time to establish a connection within' -r
-complete -c quorate -n "__fish_quorate_using_subcommand completion" -l command-timeout -d 'Time in which a command must be answered, dialing included' -r
+complete -c quorate -n "__fish_quorate_using_subcommand completion" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand completion" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
-complete -c quorate -n "__fish_quorate_using_subcommand completion" -l max-recv-bytes -d 'Largest response to take, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand completion" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l insecure-transport -d 'Connect without TLS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l cert -d 'Certificate file that identifies this client' -r
@@ -1651,7 +1651,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand completion" -l password 
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l discovery-srv-name -d 'Service name to ask DNS for' -r
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l hex -d 'Print byte strings in hexadecimal'
-complete -c quorate -n "__fish_quorate_using_subcommand completion" -l debug -d 'Say on stderr what the client does'
+complete -c quorate -n "__fish_quorate_using_subcommand completion" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand completion" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l name -d 'Set the name of this member, as in --initial-cluster' -r
@@ -1664,7 +1664,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-electi
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l listen-peer-urls -d 'Listen on these URLs for other members' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l listen-client-urls -d 'Listen on these URLs for clients' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l listen-client-http-urls -d 'Listen on these URLs for clients\' HTTP alone; --listen-client-urls then serves gRPC alone' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l listen-client-http-urls -d 'Listen on these URLs for HTTP clients; --listen-client-urls then serves only gRPC' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l max-snapshots -d 'Limit the snapshot files kept (deprecated) (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l max-wals -d 'Limit the log files kept (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l memory-mlock -d 'Lock the server\'s memory (no effect here)' -r -f -a "true\t''
@@ -1680,32 +1680,34 @@ complete -c quorate -n "__fish_quorate_using_subcommand serve" -l max-concurrent
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l max-unread-bytes -d 'Limit the bytes of responses that clients have not read; 0 means a quarter of the memory, at most 512 MiB' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l grpc-keepalive-min-time -d 'Set the shortest time that a client should leave between pings (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l grpc-keepalive-interval -d 'Ping a client after this time of silence; 0 means never' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l grpc-keepalive-timeout -d 'Close a connection when a ping is unanswered for so long' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l grpc-keepalive-timeout -d 'Close a connection when a ping is not answered within this time' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l socket-reuse-port -d 'Set SO_REUSEPORT on listeners' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l socket-reuse-address -d 'Set SO_REUSEADDR on listeners (no effect here)' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l enable-grpc-gateway -d 'Serve the JSON API under /v3/' -r -f -a "true\t''
 false\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l raft-read-timeout -d 'Limit the wait for bytes of another member (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l raft-write-timeout -d 'Limit the wait for another member to take bytes (no effect here)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l enable-v2 -d 'Serve the HTTP keys API under /v2/' -r -f -a "true\t''
+false\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l raft-read-timeout -d 'Set the read timeout of peer connections (no effect here)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l raft-write-timeout -d 'Set the write timeout of peer connections (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l feature-gates -d 'Turn features on or off, as a list of NAME=true or NAME=false' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l config-file -d 'Read the configuration from this file; other flags are then ignored' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l version -d 'Print the version and exit' -r -f -a "true\t''
 false\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-advertise-peer-urls -d 'Tell the other members to reach this one at these URLs' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL; by default this one alone' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-advertise-peer-urls -d 'Advertise these URLs to the other members' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL; by default only this member' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-cluster-state -d 'Begin a new cluster or join an existing one' -r -f -a "new\t''
 existing\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l initial-cluster-token -d 'Set a token that distinguishes this cluster from others with the same members' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l advertise-client-urls -d 'Tell clients to reach this member at these URLs' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l advertise-client-urls -d 'Advertise these URLs to clients' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-token -d 'Find the members in a discovery service by this token' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-endpoints -d 'Find the members at these discovery endpoints' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-dial-timeout -d 'Limit the wait for a connection to the discovery service' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-request-timeout -d 'Limit the wait for the discovery service\'s answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-keepalive-time -d 'Ping the discovery service this often' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-keepalive-timeout -d 'Limit the wait for the discovery service\'s ping' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-insecure-transport -d 'Talk to the discovery service without TLS' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-insecure-transport -d 'Connect to the discovery service without TLS' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l discovery-insecure-skip-tls-verify -d 'Trust any certificate of the discovery service' -r -f -a "true\t''
 false\t''"
@@ -1739,7 +1741,7 @@ complete -c quorate -n "__fish_quorate_using_subcommand serve" -l client-crl-fil
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l client-cert-allowed-cn -d 'Allow only these common names in clients\' certificates' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l client-cert-allowed-hostname -d 'Allow only these host names in clients\' certificates' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l trusted-ca-file -d 'Trust this authority for clients\' certificates' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l auto-tls -d 'Serve clients by TLS with a certificate made at the start' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l auto-tls -d 'Serve clients over TLS with a self-signed certificate' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-cert-file -d 'Present this certificate to other members' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-key-file -d 'Use this key for --peer-cert-file' -r
@@ -1748,14 +1750,14 @@ complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-client-ke
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-client-cert-auth -d 'Require certificates of other members' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-trusted-ca-file -d 'Trust this authority for members\' certificates' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-auto-tls -d 'Serve members by TLS with a certificate made at the start' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-auto-tls -d 'Serve members over TLS with a self-signed certificate' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-cert-allowed-cn -d 'Allow only these common names in members\' certificates' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-cert-allowed-hostname -d 'Allow only these host names in members\' certificates' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-skip-client-san-verification -d 'Skip the check of names in members\' certificates' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l peer-crl-file -d 'Refuse the members\' certificates that this list revokes' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l self-signed-cert-validity -d 'Set the years that a certificate made at the start is valid' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l self-signed-cert-validity -d 'Set the years that a self-signed certificate is valid' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l cipher-suites -d 'Allow only these TLS cipher suites' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l cors -d 'Allow scripts of these web origins; empty or * means all' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l host-whitelist -d 'Allow plain HTTP requests for these host names; empty or * means all' -r
@@ -1772,7 +1774,7 @@ false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l metrics -d 'Choose how much is measured; extensive adds gRPC latencies' -r -f -a "basic\t''
 extensive\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l listen-metrics-urls -d 'Listen on these URLs too for /metrics, /health, /livez and /readyz' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l logger -d 'Choose the logger; there is one, and this is its name in etcd' -r -f -a "zap\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l logger -d 'Choose the logger; accepted for compatibility with etcd' -r -f -a "zap\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l log-outputs -d 'Write logs to default (stderr), stderr, stdout or files, also to several' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l log-level -d 'Leave out log lines below this level' -r -f -a "debug\t''
 info\t''
@@ -1780,24 +1782,24 @@ warn\t''
 error\t''
 panic\t''
 fatal\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l log-format -d 'Choose the form of log lines' -r -f -a "json\t''
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l log-format -d 'Choose the form of log lines; without this flag, `quorate serve` writes plain text to a terminal' -r -f -a "json\t''
 console\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l enable-log-rotation -d 'Begin a new log file when one is full; needs one file in --log-outputs' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l log-rotation-config-json -d 'Set the megabytes, days and number of rotated log files; 0 means no limit' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l warning-unary-request-duration -d 'Log requests that take longer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l warning-apply-duration -d 'Log requests that take longer to apply' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l enable-distributed-tracing -d 'Send traces to a collector (no effect here)' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l enable-distributed-tracing -d 'Send traces to a collector' -r -f -a "true\t''
 false\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-address -d 'Send traces to this address (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-service-name -d 'Send traces under this service name (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-instance-id -d 'Send traces under this instance id (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-sampling-rate -d 'Send this many traces of a million requests (no effect here)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-address -d 'Send traces to this address' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-service-name -d 'Send traces under this service name' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-instance-id -d 'Send traces under this instance id' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l distributed-tracing-sampling-rate -d 'Send this many traces of a million requests' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l corrupt-check-time -d 'Compare the members\' data this often; 0 means never (not built yet)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l compact-hash-check-time -d 'Compare the hashes of compactions this often (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l compaction-batch-limit -d 'Limit the revisions that one step of a compaction removes; 0 means 1000 (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l compaction-sleep-interval -d 'Rest between two steps of a compaction; 0 means 10ms (no effect here)' -r
-complete -c quorate -n "__fish_quorate_using_subcommand serve" -l watch-progress-notify-interval -d 'Tell idle watchers of progress this often; 0 means 10m, the least is 100ms' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l compaction-sleep-interval -d 'Pause between two steps of a compaction; 0 means 10ms (no effect here)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand serve" -l watch-progress-notify-interval -d 'Notify idle watchers of progress this often; 0 means 10m, the minimum is 100ms' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l bootstrap-defrag-threshold-megabytes -d 'Defragment at the start if that frees at least this many megabytes; 0 means never (no effect here)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l max-learners -d 'Limit the learners of the cluster' -r
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l downgrade-check-time -d 'Check this often whether a downgrade is complete (no effect here)' -r
@@ -1809,23 +1811,23 @@ false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "put" -d 'Put one key in each request'
@@ -1833,291 +1835,291 @@ complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_se
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "range" -d 'Get one range in each request, or without KEY one key of the key space'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "txn" -d 'Put several keys in each transaction'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "txn-put" -d 'Put several keys in each transaction'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "watch" -d 'Put to watched keys and count the events that come back'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "watch" -d 'Put to watched keys and count the received events'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "lease" -d 'Keep a lease of each client alive, or grant leases'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "lease-keepalive" -d 'Keep a lease of each client alive, or grant leases'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "login" -d 'Log in again and again'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key-space-size -d 'Different keys to choose from' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l sequential-keys -d 'Take the keys in their order, not at random' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "login" -d 'Log in repeatedly'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key-space-size -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s h -l help -d 'Print help'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l consistency -d 'Read linearizable (l) or serializable (s)' -r -f -a "l\t'Linearizable: it must'
-s\t'Serializable: the member answers from what it has'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l consistency -d 'Read linearizable (l) or serializable (s)' -r -f -a "l\t'Linearizable: a read sees all acknowledged writes'
+s\t'Serializable: the member answers from its local data, which may be stale'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l limit -d 'Get this many keys at most, 0 for all' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l count-only -d 'Get the number of keys only' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l keys-only -d 'Get keys without their values' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l key-size -d 'Size of each key of the key space in bytes' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l key-space-size -d 'Different keys to choose from' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l sequential-keys -d 'Take the keys in their order, not at random' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l key-space-size -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l txn-ops -d 'Puts in each transaction; their keys follow each other in the key space' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key-space-size -d 'Different keys to choose from' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l sequential-keys -d 'Take the keys in their order, not at random' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key-space-size -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l txn-ops -d 'Puts in each transaction; their keys follow each other in the key space' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key-space-size -d 'Different keys to choose from' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l sequential-keys -d 'Take the keys in their order, not at random' -r -f -a "true\t''
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key-space-size -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l streams -d 'Watch streams, spread over the connections' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watchers-per-stream -l watch-per-stream -d 'Watchers on each stream' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watched-keys -l watched-key-total -d 'Different keys to watch' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l puts -l put-total -d 'Puts to the watched keys; --total or --duration say it as well' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l put-rate -d 'Puts a second; --rate says it as well' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watched-keys -l watched-key-total -d 'Number of distinct keys to watch' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l puts -l put-total -d 'Number of puts to the watched keys; an alternative to --total or --duration' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l put-rate -d 'Puts per second; an alternative to --rate' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l val-size -d 'Size of each value in bytes, 8 or more' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l grant -d 'Grant a new lease in each request instead' -r -f -a "true\t''
 false\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l ttl -d 'Seconds until a lease ends of itself' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l ttl -d 'Time to live of each lease, in seconds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l grant -d 'Grant a new lease in each request instead' -r -f -a "true\t''
 false\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l ttl -d 'Seconds until a lease ends of itself' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l ttl -d 'Time to live of each lease, in seconds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s h -l help -d 'Print help'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l user -d 'User to log in as, with or without the password: name[:password]' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l password -d 'Password of the user' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l clients -d 'Clients, each with one request under way' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l clients -d 'Clients, each with one request in flight' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l rate -d 'Send this many requests a second, whatever the server does, and measure from when each was due; 0 for as fast as it answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l timeout -d 'Give up on a request after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l dial-timeout -d 'Give up on a connection after this long' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cacert -d 'Trust these authorities for servers with TLS, instead of the system\'s' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cert -d 'Show servers this certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l key -d 'Use this key for the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l seed -d 'Draw keys and values from this seed' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l seed -d 'Seed for random keys and values' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l vs -d 'Compare with these servers: rounds alternate between both' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l pause -d 'Wait this long between rounds, so that what one server still does in the background does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s h -l help -d 'Print help'
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l seed -d 'Run this seed alone' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l seed -d 'Run only this seed' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l seeds -d 'Run this many seeds' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l first-seed -d 'The first of them' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l first-seed -d 'First seed to run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l time -d 'Begin no new run after this many seconds' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l jobs -d 'Runs at a time; by default as many as there are processors' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l members -d 'Members of each cluster; drawn from the seed if not given' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l fault-secs -d 'Seconds of simulated time in which faults happen; drawn from the seed if not given' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l scenario -d 'The shape of run that once brought a bug out in etcd' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l without -d 'Kinds of faults that shall not happen' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l jobs -d 'Number of parallel runs; by default the number of processors' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l members -d 'Members of each cluster; derived from the seed if not given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l fault-secs -d 'Seconds of simulated time in which faults happen; derived from the seed if not given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l scenario -d 'Scenario to run, such as the conditions of a known etcd bug' -r
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l without -d 'Kinds of faults to disable' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l faults -d 'Inject at most this many faults' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l clients -d 'Use at most this many clients' -r
-complete -c quorate -n "__fish_quorate_using_subcommand sim" -l keep-going -d 'Go on after a run that found something'
+complete -c quorate -n "__fish_quorate_using_subcommand sim" -l keep-going -d 'Continue after a failing run'
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l trace -d 'Print every event of the run'
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and not __fish_seen_subcommand_from plan apply" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and not __fish_seen_subcommand_from plan apply" -f -a "plan" -d 'Look at the surviving data directories and say how to recover'
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and not __fish_seen_subcommand_from plan apply" -f -a "apply" -d 'Write a new data directory for a new cluster from a survivor\'s'
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from plan" -l wal-dir -d 'Where the raft logs are if they have directories of their own; as many as data directories, in the same order' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and not __fish_seen_subcommand_from plan apply" -f -a "plan" -d 'Inspect the surviving data directories and print a recovery plan'
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and not __fish_seen_subcommand_from plan apply" -f -a "apply" -d 'Create the data directory of a new cluster from that of a surviving member'
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from plan" -l wal-dir -d 'Directories of the raft logs, if they are separate; one per data directory, in the same order' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from plan" -s w -l write-out -d 'Set the output format' -r -f -a "simple\t''
 json\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from plan" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l from -d 'Data directory to recover from, that of a member that does not run' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l from -d 'Data directory to recover from; its member must be stopped' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l from-wal-dir -d 'Directory of its raft log, if that is not in the data directory' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l data-dir -d 'Data directory to write; absent or empty' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l wal-dir -d 'Write the raft log to this directory instead; absent or empty' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l name -d 'Set the name of the member that the directory is for' -r
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-advertise-peer-urls -d 'Tell the other members to reach this one at these URLs' -r
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL; by default this one alone' -r
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-cluster-token -d 'Tell this cluster from others by this text; by default one made from the old cluster\'s id and the end of its log' -r
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l bump-revision -d 'Move the revision on by so much, so that it is ahead of any that the old cluster had; 0 leaves it' -r
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-advertise-peer-urls -d 'Advertise these URLs to the other members' -r
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-cluster -d 'Name the members of the new cluster as a list of NAME=URL; by default only this member' -r
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l initial-cluster-token -d 'Set a token that distinguishes this cluster from others; by default derived from the old cluster\'s id and the end of its log' -r
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l bump-revision -d 'Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the revision' -r
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l mark-compacted -d 'Mark all history as compacted, so that clients with an old revision get an error' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -s w -l write-out -d 'Set the output format' -r -f -a "simple\t''
 json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l dry-run -d 'Check everything and say what would be written'
+complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -l dry-run -d 'Check everything and print what would be written'
 complete -c quorate -n "__fish_quorate_using_subcommand recover; and __fish_seen_subcommand_from apply" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand cert; and not __fish_seen_subcommand_from check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand cert; and not __fish_seen_subcommand_from check" -f -a "check" -d 'Explain what is wrong with certificate, key, authorities and revocation list, and when they expire'
-complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l cert -d 'Certificate, followed by those between it and the authority' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand cert; and not __fish_seen_subcommand_from check" -f -a "check" -d 'Check a certificate, key, CA bundle and revocation list, and show when they expire'
+complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l cert -d 'Certificate, followed by its intermediate certificates' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l key -d 'Key of the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l ca -l cacert -d 'Authorities that the other side trusts' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l ca -l cacert -d 'CA bundle that must verify the certificate' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l crl -d 'List of revoked certificates' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l host -d 'Names and addresses, or URLs, by which the server is called, separated by commas' -r
+complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l host -d 'Host names, IP addresses or URLs of the server, separated by commas' -r
 complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -l for -d 'Role of the certificate\'s owner; a member is both server and client' -r -f -a "server\t''
 client\t''
 member\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -s w -l write-out -d 'Form of the output' -r -f -a "simple\t''
+complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -s w -l write-out -d 'Output format' -r -f -a "simple\t''
 json\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand cert; and __fish_seen_subcommand_from check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand generate; and not __fish_seen_subcommand_from completions man" -s h -l help -d 'Print help'
