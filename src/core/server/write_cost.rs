@@ -12,7 +12,7 @@ use crate::core::{
     state::{
         apply::Command,
         mvcc::{MvccStore, RangeBudget, fits_in_budget},
-        tree::Action,
+        tree::{Action, path},
     },
 };
 
@@ -41,7 +41,10 @@ pub fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost> {
         Command::Txn(txn) => reads.add_txn(txn),
         // Each key can be deleted only once, so repeated deletes are cheap.
         Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
-        Command::Tree(write) if write.action() != Action::Expire => 1,
+        Command::Tree(write) if write.action() != Action::Expire => {
+            reads.0.extend(write.refresh.then(|| KeyRange::One(write.path.clone())));
+            1 + path::parents(&write.path).count()
+        }
         _ => return None,
     };
     let bytes = command.body_len();
@@ -100,7 +103,10 @@ mod tests {
     use super::*;
     use crate::core::{
         server::isolated_server,
-        state::mvcc::{WriteTxn, WriterDisk},
+        state::{
+            mvcc::{WriteTxn, WriterDisk},
+            tree::TreeWrite,
+        },
     };
 
     #[test]
@@ -110,11 +116,13 @@ mod tests {
         for number in 0..2000 {
             txn.put(&format!("k{number:04}").into(), b"", 0, None);
         }
-        txn.put(&"large".into(), &vec![0; 1 << 20], 0, None);
+        txn.put(&"/large".into(), &vec![0; 1 << 20], 0, None);
         txn.end();
         let units = |command| cost_of(&command, server.store()).map(|cost| cost.units as usize);
-        let put = |ignore_value| Command::Put(PutRequest { key: "large".into(), ignore_value, ..Default::default() });
+        let put = |ignore_value| Command::Put(PutRequest { key: "/large".into(), ignore_value, ..Default::default() });
         assert_eq!([false, true].map(put).map(units), [Some(2), Some(258)]);
+        let refresh = TreeWrite { path: "/large".into(), refresh: true, ..Default::default() };
+        assert_eq!(units(Command::Tree(Box::new(refresh))), Some(258));
         let compare = |end: &'static str| {
             let compare = vec![Compare { key: "k".into(), range_end: end.into(), ..Default::default() }];
             Command::Txn(TxnRequest { compare, ..Default::default() })

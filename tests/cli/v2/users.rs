@@ -3,12 +3,13 @@
 use std::fs;
 
 use quorate_proto::{authpb::permission::Type, etcdserverpb::AuthRoleAddRequest};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Client, FORM, WITHIN, children, event, summary};
 use crate::{
     auth::{self, PASSWORD},
     common::{Cluster, wait_until},
+    gateway::call,
 };
 
 const GRANTS: [(Type, &str, &str); 3] =
@@ -36,6 +37,8 @@ async fn user_works_in_a_prefix_and_learns_nothing_else() {
         ("GET", "/single?wait=true&recursive=true"),
         ("PUT", "/apps/a"),
         ("POST", "/single"),
+        ("PUT", "/single"),
+        ("PUT", "/apps/a?dir=true&ttl=0"),
         ("DELETE", "/apps?recursive=true"),
         ("PUT", "/inbox/letter?prevValue=guess"),
         ("PUT", "/inbox/letter?refresh=true&ttl=9"),
@@ -66,6 +69,32 @@ async fn enabling_users_in_v3_admits_no_guests() {
     assert_eq!(event(wait).await["errorCode"], 110);
     for (method, path) in [("GET", "/v2/keys/a"), ("PUT", "/v2/keys/a"), ("GET", "/v2/members"), ("DELETE", "/v2/auth/enable")] {
         assert_eq!(guest.send(method, path, FORM, "").await.status(), 401, "{method} {path}");
+    }
+}
+
+#[tokio::test]
+async fn guests_are_admitted_only_until_users_are_disabled() {
+    for has_role in [false, true] {
+        let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+        let guest = Client::of(&cluster.members[0]);
+        let v3 = async |path: &str, token: &str, body: Value| {
+            let headers = [("authorization", token)];
+            let (status, answer) = call(&guest.endpoint, path, if token.is_empty() { &[] } else { &headers }, &body).await;
+            assert_eq!(status, 200, "{answer}");
+            answer
+        };
+        let root = json!({"name": "root", "password": PASSWORD});
+        v3("/v3/auth/user/add", "", root.clone()).await;
+        v3("/v3/auth/user/grant", "", json!({"user": "root", "role": "root"})).await;
+        if has_role {
+            v3("/v3/auth/role/add", "", json!({"name": "guest"})).await;
+        }
+        assert_eq!(guest.send("PUT", "/v2/auth/enable", FORM, "").await.status(), 200);
+        assert_eq!(guest.ask("PUT", "/a", "").await.0, if has_role { 401 } else { 201 });
+        let login = v3("/v3/auth/authenticate", "", root).await;
+        v3("/v3/auth/disable", login["token"].as_str().unwrap(), json!({})).await;
+        v3("/v3/auth/enable", "", json!({})).await;
+        assert_eq!(guest.ask("PUT", "/a", "").await.0, 401);
     }
 }
 

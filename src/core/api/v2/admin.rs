@@ -13,7 +13,6 @@ use serde_json::json;
 use super::{
     Answer, Call,
     error::{Error, Invalid},
-    login::GUEST,
     response, roles, users,
 };
 use crate::core::{
@@ -22,7 +21,7 @@ use crate::core::{
     server::ServerHandle,
     state::{
         apply::Command,
-        auth::{AuthCommand, AuthStore, ROOT},
+        auth::{AuthCommand, AuthStore, GUEST, ROOT},
         refusal::{AuthRefusal, Refusal},
         tree::{Action, TreeWrite},
     },
@@ -110,6 +109,10 @@ impl Admin<'_> {
             return Err(conflict("No root user available, please create one"));
         }
         if self.read(|auth| auth.role(GUEST).is_none()) {
+            // The operator has made the role with the v3 API, and does not expect the default permissions.
+            if self.read(|auth| auth.role("guest").is_some()) {
+                return self.change(vec![AuthCommand::Enable(AuthEnableRequest {})]).await;
+            }
             self.change(roles::add_guest()).await?;
             tracing::warn!("clients without a password may read and write /v2/keys; see /v2/auth/roles/guest");
         }
@@ -122,13 +125,12 @@ impl Admin<'_> {
         self.change(commands).await
     }
 
-    /// Turns authentication off. The guest is removed, so it has no access if the v3 API turns it on.
+    /// Turns authentication off.
     async fn disable(self) -> Result<(), Error> {
         if !self.read(AuthStore::is_enabled) {
             return Err(conflict("already disabled"));
         }
-        let guest = self.read(|auth| auth.user(GUEST).map(|_| users::remove(GUEST)));
-        self.change([AuthCommand::Disable(AuthDisableRequest {})].into_iter().chain(guest).collect()).await
+        self.change(vec![AuthCommand::Disable(AuthDisableRequest {})]).await
     }
 }
 

@@ -12,12 +12,8 @@ use crate::core::{
     api::{audited, credentials::RequestCredentials},
     security::audit::Change,
     server::{ServerHandle, login::Login},
-    state::auth::Author,
+    state::auth::{Author, GUEST},
 };
-
-/// The user and the role for requests without credentials. It is not named `guest`, because a role of
-/// this name may exist for other reasons.
-pub const GUEST: &str = "v2-guest";
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {

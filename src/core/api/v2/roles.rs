@@ -18,11 +18,10 @@ use super::{
     Answer,
     admin::{Admin, conflict, missing},
     error::{Error, Invalid},
-    login::GUEST,
     response,
 };
 use crate::core::state::{
-    auth::{AuthCommand, AuthStore, ROOT},
+    auth::{AuthCommand, AuthStore, GUEST, ROOT},
     tree::path,
 };
 

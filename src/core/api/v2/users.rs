@@ -13,10 +13,9 @@ use super::{
     Answer,
     admin::{Admin, conflict, missing},
     error::{Error, Invalid},
-    login::GUEST,
     response, roles,
 };
-use crate::core::state::auth::{AuthCommand, AuthStore, ROOT};
+use crate::core::state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]
@@ -80,7 +79,7 @@ pub fn grant(user: &str, role: &str) -> AuthCommand {
 }
 
 /// Returns the command that deletes a user.
-pub fn remove(name: &str) -> AuthCommand {
+fn remove(name: &str) -> AuthCommand {
     AuthCommand::UserDelete(AuthUserDeleteRequest { name: name.to_owned() })
 }
 

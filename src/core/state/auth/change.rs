@@ -12,7 +12,7 @@ use quorate_proto::{
     },
 };
 
-use super::{super::refusal::AuthRefusal, AuthStore, Author, ROOT, User};
+use super::{super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, User};
 use crate::core::{key_range::KeyRange, storage::backend::Generation};
 
 /// A change of users, roles or tokens. It contains password hashes, never passwords.
@@ -119,6 +119,10 @@ impl AuthStore {
     fn disable(&mut self, out: &Generation) {
         if self.is_enabled() {
             self.set_enabled(false, out);
+            // Otherwise guests would have access again when the v3 API turns authentication on.
+            if self.user(GUEST).is_some() {
+                self.remove_user(GUEST, out);
+            }
             self.remove_all_tokens(out);
             self.increment_revision(out);
         }

@@ -30,3 +30,6 @@ pub use tokens::{Token, TokenDigest, Tokens};
 
 /// The name of the user, and of the role, that has all permissions.
 pub const ROOT: &str = "root";
+/// The user and the role for v2 requests without credentials. It is not named `guest`, because a role of
+/// this name may exist for other reasons.
+pub const GUEST: &str = "v2-guest";

@@ -73,6 +73,21 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
+    /// Skips the keys before `start`. Sources that are further already do not repeat their steps.
+    pub fn skip_to(&mut self, start: Bytes) -> Result<()> {
+        let first = IndexKey::new(start.clone(), self.view.upper());
+        self.range = self.range.starting_at(start);
+        for head in self.sources.iter_mut().filter(|head| head.head.as_ref().is_some_and(|(key, _)| *key < first.key)) {
+            match &mut head.source {
+                Source::Generation(keys) => keys.at = Cursor::Before(first.clone()),
+                Source::Long(keys) => keys.at = Cursor::Before(first.clone()),
+                Source::Disk(keys) => *keys = DiskKeys::new(keys.disk, &self.range)?,
+            }
+            head.advance(&self.range, first.revision, &mut self.steps_left)?;
+        }
+        Ok(())
+    }
+
     /// How many versions it may still step over, including deleted and invisible ones. At 0 it has
     /// stopped early, and the result is incomplete.
     pub fn steps_left(&self) -> usize {

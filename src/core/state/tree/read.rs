@@ -103,7 +103,7 @@ impl Reader<'_> {
         mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>,
     ) -> Result<()> {
         let (start, end) = path::range_below(&path::concat(prefix, directory));
-        let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end.clone()))?;
+        let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end))?;
         while let Some((key, found)) = scan.next_key(self.view.upper())? {
             let slash = (start.len()..key.len()).find(|at| key[*at] == b'/');
             let child = key.slice(prefix.len()..slash.unwrap_or(key.len()));
@@ -113,7 +113,7 @@ impl Reader<'_> {
             }
             if let Some(slash) = slash {
                 let (_, after_contents) = path::range_below(&key[..slash]);
-                scan = self.view.scan(&KeyRange::Between(after_contents, end.clone()))?;
+                scan.skip_to(after_contents)?;
             }
         }
         Ok(())

@@ -222,6 +222,12 @@ impl Planner<'_> {
 
     fn store(&mut self, is_directory: bool, previous: Option<Node>) -> Result<Event, Failure> {
         let expires_millis = self.write.expires_millis;
+        if !self.tree.scope.permits(&self.path, !is_directory) {
+            // A node of the other kind may have this path. The user must not hide it or replace its TTL.
+            let all = Reader { scope: Scope::ALL, ..self.tree };
+            let other = if is_directory { all.file(&self.path)? } else { all.directory(&self.path)? };
+            self.refuse_if(other.is_some() && (previous.is_none() || expires_millis.is_some()), Problem::Denied)?;
+        }
         let mut node = Node { is_directory, expires_millis, ..Node::directory(self.path.clone(), self.index) };
         if !is_directory {
             let kept = previous.as_ref().filter(|_| self.write.refresh).and_then(|previous| previous.value.clone());
