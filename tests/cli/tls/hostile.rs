@@ -55,6 +55,7 @@ async fn silent_tls_connections_are_closed() {
     let mut clients = Clients::over(dial(&endpoint, &kit.client()).await.unwrap());
     clients.status().await.unwrap();
     assert!(began.elapsed() < HANDSHAKE_TIMEOUT / 3, "{:?}", began.elapsed());
+    assert!(!cluster.members[0].log_text().contains("too many unfinished handshakes"), "so many clients may connect at once");
     for stream in &mut silent {
         let mut rest = Vec::new();
         let ended = timeout(HANDSHAKE_TIMEOUT + Duration::from_secs(5), stream.read_to_end(&mut rest)).await;

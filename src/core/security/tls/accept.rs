@@ -4,8 +4,7 @@
 //! connections costs an attacker nothing. Therefore:
 //!
 //! - each handshake has a time limit
-//! - the number of half-open connections is limited; a new connection closes the oldest one, after
-//!   that has had a chance to finish
+//! - the number of half-open connections is limited; a new connection closes the oldest one
 //! - the CPU-intensive steps run one at a time, and other tasks run between them, so a flood of
 //!   real handshakes slows down handshakes but not requests
 
@@ -17,7 +16,7 @@ use std::{
     pin::Pin,
     sync::{Arc, Weak},
     task::{Context, Poll},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -25,20 +24,17 @@ use rustls::{ServerConfig, server::Acceptor};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     sync::{Semaphore, oneshot},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
 use super::{Socket, Stream, explain};
-use crate::core::clock;
 
 /// Time limit of a handshake. Source: etcd 3.7.1 (GHSA-6vch-q96h-7gc3).
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Half-open connections at a time; fewer if file descriptors are scarce.
-pub const HALF_OPEN_MAX: usize = 1024;
-/// Time that a connection has at least before a newer one replaces it. A flood of silent connections
-/// delays new clients by four times this, since the kernel queues 4,096.
-const HALF_OPEN_GRACE: Duration = Duration::from_millis(200);
+/// Half-open connections at a time; fewer if file descriptors are scarce. After a restart, thousands of
+/// clients connect at once. With a lower limit they would close each other's connections again and again.
+pub const HALF_OPEN_MAX: usize = 8192;
 /// Handshake steps that run at the same time.
 const CONCURRENT_STEPS: usize = 1;
 /// After a failed handshake, how long and for how many bytes the client is still read from, so that
@@ -60,7 +56,7 @@ pub struct Handshakes {
 #[derive(Default)]
 struct HalfOpenTable {
     next: u64,
-    open: BTreeMap<u64, (Instant, oneshot::Sender<()>)>,
+    open: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
 /// A connection whose protocol is not known yet.
@@ -103,24 +99,6 @@ impl Handshakes {
         })
     }
 
-    /// Gives the half-open connections a chance to finish, if a new one would close the oldest.
-    ///
-    /// After a restart, thousands of clients connect at once. Without this they would close each other's
-    /// connections, and try again forever.
-    pub async fn wait_for_room(&self) {
-        let oldest = {
-            let open = &self.half_open.lock().open;
-            open.values().next().map(|(began, _)| *began).filter(|_| open.len() >= self.half_open_max)
-        };
-        let Some(began) = oldest else { return };
-        match HALF_OPEN_GRACE.checked_sub(clock::now() - began) {
-            Some(left) => sleep(left).await,
-            None => tokio::task::yield_now().await,
-        }
-        // The queue is fair, so all steps that wait now run first.
-        drop(self.steps.acquire().await);
-    }
-
     /// Counts a new connection as half open until the returned guard is dropped.
     pub fn begin(self: &Arc<Self>) -> HalfOpen {
         let (keep, evicted) = oneshot::channel();
@@ -130,7 +108,7 @@ impl Handshakes {
         if table.open.len() >= self.half_open_max {
             table.open.pop_first();
         }
-        table.open.insert(id, (clock::now(), keep));
+        table.open.insert(id, keep);
         HalfOpen { all: Arc::downgrade(self), id, evicted }
     }
 

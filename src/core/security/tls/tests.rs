@@ -589,14 +589,6 @@ async fn slow_handshakes_time_out() {
 }
 
 #[tokio::test]
-async fn new_connections_wait_while_all_half_open_ones_are_young() {
-    let (began, handshakes) = (Instant::now(), Handshakes::new(1, HANDSHAKE_TIMEOUT));
-    let _half_open = handshakes.begin();
-    handshakes.wait_for_room().await;
-    assert!(began.elapsed() >= Duration::from_millis(200));
-}
-
-#[tokio::test]
 async fn too_many_half_open_connections_close_the_oldest() {
     let pki = TestPki::new();
     let server = Arc::new(pki.server());

@@ -59,10 +59,7 @@ pub use super::{
 };
 use crate::core::{
     security::{
-        tls::{
-            ServerTls, Socket, Stream,
-            accept::{HalfOpen, HandshakeError},
-        },
+        tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,
     },
     server::{Stop, metrics::Metrics},
@@ -176,10 +173,10 @@ pub async fn serve<G, GB, H>(
                 }
             }
         };
-        let (server, half_open) = (server.clone(), server.limits.handshakes.begin());
+        let server = server.clone();
         connections.spawn(async move {
             let _slot = slot;
-            server.serve_connection(accepted, half_open).await;
+            server.serve_connection(accepted).await;
         });
     }
     drop(listener);
@@ -192,7 +189,7 @@ pub async fn serve<G, GB, H>(
 
 impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
     /// Serves a connection from the TLS handshake until it is closed.
-    async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted, half_open: HalfOpen)
+    async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted)
     where
         G: ConnectionService<RequestBody<Incoming>, GB>,
         GB: OutgoingBody,
@@ -206,7 +203,7 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
         }
         let opened = tokio::select! {
             () = stop.wait() => return,
-            opened = open(socket, half_open, tls, plain, serves, &limits) => opened,
+            opened = open(socket, tls, plain, serves, &limits) => opened,
         };
         let opened = match opened {
             Ok(opened) => opened,
@@ -237,7 +234,6 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
 /// Accepts a connection as soon as a slot is free.
 async fn accept_with_slot(listener: &Listener, limits: &ConnectionLimits) -> io::Result<(Accepted, impl Drop + use<>)> {
     let slot = limits.acquire_slot().await;
-    limits.handshakes.wait_for_room().await;
     Ok((listener.accept().await?, slot))
 }
 
@@ -254,12 +250,12 @@ struct Opened {
 /// Fails with the reason for the rejection, or with `None` if the client only disconnected.
 async fn open(
     socket: Socket,
-    mut half_open: HalfOpen,
     tls: Option<Arc<ServerTls>>,
     plain: bool,
     serves: Serves,
     limits: &ConnectionLimits,
 ) -> Result<Opened, Option<String>> {
+    let mut half_open = limits.handshakes.begin();
     let mut stream = if let Some(tls) = tls {
         let config = || if serves == Serves::Grpc { tls.http_2() } else { tls.both() };
         limits.handshakes.open(&mut half_open, socket, plain, config).await.map_err(|error| match error {
