@@ -11,13 +11,25 @@ use super::convert::InvalidMessage;
 
 /// [`term_max`] on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
+/// How far a term may always be ahead of this member's, also if its clock was set back.
+const TERMS_AHEAD_MIN: u64 = 16;
+/// Messages that must have a term. The `raft` crate does not compare a term of 0 with its own.
+const NEED_TERM: [MessageType; 7] = [
+    MessageType::MsgHeartbeat,
+    MessageType::MsgAppend,
+    MessageType::MsgAppendResponse,
+    MessageType::MsgSnapshot,
+    MessageType::MsgRequestVote,
+    MessageType::MsgRequestVoteResponse,
+    MessageType::MsgRequestPreVote,
+];
 /// How far an index may be ahead of this member's log. A leader needs years to write this many entries.
 const INDEXES_AHEAD_MAX: u64 = 1 << 40;
 
 /// Returns the highest plausible term: no cluster has had an election in every millisecond since 1970.
 ///
 /// All members have about the same limit, and it rises faster than their terms. So they can still
-/// elect leaders after a forged term just below it. A limit relative to a member's own term would
+/// elect leaders after a forged term just below it. A limit only relative to a member's term would
 /// exclude members that missed the forged message.
 pub fn term_max(unix_millis: u64) -> u64 {
     unix_millis.max(TERM_MAX_WITHOUT_CLOCK)
@@ -26,9 +38,8 @@ pub fn term_max(unix_millis: u64) -> u64 {
 /// Checks the terms and indexes of a message, with the term, the last index and the time of the member
 /// that receives it.
 pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, unix_millis: u64) -> Result<(), InvalidMessage> {
-    // The `raft` crate does not compare a term of 0 with its own.
-    let is_of_leader = [MessageType::MsgHeartbeat, MessageType::MsgAppend].map(|kind| kind as i32).contains(&message.r#type);
-    if message.term > term_max(unix_millis) || (is_of_leader && message.term == 0) {
+    let lacks_term = message.term == 0 && NEED_TERM.iter().any(|kind| *kind as i32 == message.r#type);
+    if lacks_term || message.term > term_max(unix_millis).max(own_term.saturating_add(TERMS_AHEAD_MIN)) {
         return Err(InvalidMessage::Term { term: message.term, own: own_term });
     }
     if message.request_snapshot > last_index {
@@ -85,9 +96,10 @@ mod tests {
         let of_term = |term| wire::Message { r#type: HEARTBEAT_KIND, term, ..wire::Message::default() };
         for own_term in [0, 2, term_max(NOW)] {
             assert!(check(&of_term(0), own_term, 0, NOW).is_err());
-            assert!(check(&of_term(term_max(NOW) + 1), own_term, 0, NOW).is_err());
+            assert!(check(&of_term(term_max(NOW) + 100), own_term, 0, NOW).is_err());
             assert_eq!(check(&of_term(term_max(NOW) + 1), own_term, 0, NOW + 1000), Ok(()));
         }
+        assert_eq!(check(&of_term(NOW + 1), NOW, 0, NOW - 3_600_000), Ok(()), "the clock was set back");
     }
 
     /// A single heartbeat with the highest term was stored by every member, and none could start
@@ -109,6 +121,7 @@ mod tests {
         assert_eq!(stored.hard_state.term, 7);
         for r#type in [APPEND_KIND, VOTE_KIND, HEARTBEAT_KIND] {
             node.step(wire::Message { r#type, term: u64::MAX, ..heartbeat.clone() });
+            node.step(wire::Message { r#type, term: 0, log_term: 7, index: 9, ..heartbeat.clone() });
             for number in [u64::MAX, 1 << 61] {
                 node.step(wire::Message { r#type, commit: number, index: number, ..heartbeat.clone() });
             }

@@ -147,6 +147,22 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(found.into_iter().map(|(_, path)| path).collect())
 }
 
+/// Checks that no records follow the end of a file's records at `end`. If two do, whose checksums fit
+/// together, the end is damage.
+fn check_end(bytes: &Bytes, end: usize) -> std::result::Result<(), (usize, String)> {
+    let record_at = |at: usize| {
+        let length = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?) << 8 >> 8;
+        let data = bytes[at + LENGTH_BYTES..].get(..usize::try_from(length).ok().filter(|length| *length > 0)?)?;
+        let record = Record::decode(bytes.slice_ref(data)).ok().filter(|record| !record.data.is_empty())?;
+        Some((record, (at + LENGTH_BYTES + data.len()).next_multiple_of(LENGTH_BYTES)))
+    };
+    let continues =
+        (end.next_multiple_of(LENGTH_BYTES)..bytes.len()).step_by(LENGTH_BYTES).filter_map(record_at).any(|(first, next)| {
+            record_at(next).is_some_and(|(second, _)| second.crc == crc32c::crc32c_append(first.crc, &second.data))
+        });
+    if continues { Err((end, "intact records follow a damaged one".to_owned())) } else { Ok(()) }
+}
+
 /// A log that is being read.
 struct Reading {
     applied: u64,
@@ -163,7 +179,7 @@ impl Reading {
         while let Some(length) = bytes.get(at..at + LENGTH_BYTES) {
             let length = u64::from_le_bytes(length.try_into().expect("eight bytes"));
             if length == 0 {
-                return Ok(());
+                return check_end(bytes, at);
             }
             let padding = if length >> 63 == 1 { (length >> 56 & 7) as usize } else { 0 };
             let begin = at + LENGTH_BYTES;
@@ -176,7 +192,7 @@ impl Reading {
                 if self.is_complete_record(&bytes[begin..]) {
                     return Err((at, "the length of a record is wrong".to_owned()));
                 }
-                return if is_last && is_unfinished(bytes, begin, end) { Ok(()) } else { Err((at, detail)) };
+                return if is_last && is_unfinished(bytes, begin, end) { check_end(bytes, at) } else { Err((at, detail)) };
             }
             at = end.expect("checked above") + padding;
         }
@@ -319,6 +335,9 @@ mod tests {
         file.resize(1 << 17, 0);
         file[34] ^= 1;
         assert_eq!(read(file, 0, true).unwrap_err(), (32, "the length of a record is wrong".to_owned()));
+        let mut file = sample();
+        file[SECTOR_BYTES..2 * SECTOR_BYTES].fill(0);
+        assert_eq!(read(file, 0, true).unwrap_err().1, "intact records follow a damaged one");
     }
 
     #[test]

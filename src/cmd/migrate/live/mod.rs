@@ -127,6 +127,7 @@ impl Args {
         }
         let mut signals = Signals::listen()?;
         if self.finish {
+            source_revision(&copy).await?;
             return switch::finish(&mut copy, self.max_freeze, &mut signals).await;
         }
         tokio::select! {
@@ -162,6 +163,16 @@ impl Args {
     }
 }
 
+/// Returns the revision of the source. Fails if the target has copied a later one.
+async fn source_revision(copy: &Copy) -> Result<i64, CliError> {
+    let revision = copy.source.revision().await?;
+    if revision < copy.target.state.revision && copy.target.state.source != 0 && !copy.target.state.open {
+        let text = format!("the source is at revision {revision}, below the target; it may have been restored from a backup");
+        return Err(CliError::new(Kind::General, text).hint("Start the target again with empty data directories"));
+    }
+    Ok(revision)
+}
+
 /// Copies until there is an error.
 async fn follow(copy: &mut Copy) -> Result<(), CliError> {
     if !copy.source.freezes().await?.is_empty() {
@@ -169,11 +180,7 @@ async fn follow(copy: &mut Copy) -> Result<(), CliError> {
     }
     // Users come first, so that no client reads keys without permission.
     copy.copy_settings().await?;
-    let goal = copy.source.revision().await?;
-    if goal < copy.target.state.revision {
-        let text = format!("the source is at revision {goal}, below the target; it may have been restored from a backup");
-        return Err(CliError::new(Kind::General, text).hint("Start the target again with empty data directories"));
-    }
+    let goal = source_revision(copy).await?;
     copy.reach(goal).await?;
     output::line(&format!("Up to date at revision {}; following", copy.target.state.revision))?;
     let mut settled = None::<Instant>;
@@ -199,7 +206,7 @@ async fn abort(copy: &mut Copy) -> Result<(), CliError> {
 /// Prints the lag in revisions, and the time that the target needs to get there.
 async fn status(copy: &mut Copy) -> Result<(), CliError> {
     let began = Instant::now();
-    let revision = copy.source.revision().await?;
+    let revision = source_revision(copy).await?;
     copy.target.refresh().await?;
     let state = &copy.target.state;
     let phase = match (state.source, state.open) {

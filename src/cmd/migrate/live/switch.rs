@@ -20,8 +20,12 @@ use crate::cmd::{
     output,
 };
 
-/// The source is frozen when the rest takes less than this to copy, or no less than the time before.
+/// The source is frozen when the rest takes less than this to copy.
 const CAUGHT_UP: Duration = Duration::from_millis(200);
+/// A distant target never gets that close. Up to this lag the source is frozen all the same.
+const LAG_MAX: Duration = Duration::from_secs(3);
+/// Rounds in which the lag does not shrink, after which the command gives up.
+const SLOW_ROUNDS_MAX: usize = 4;
 
 /// The remedy if the source cannot be released, because the target may be open.
 pub const STILL_FROZEN: &str = "The source may still refuse writes. Run `quorate migrate live --abort` as soon as both clusters answer. \
@@ -30,7 +34,7 @@ pub const STILL_FROZEN: &str = "The source may still refuse writes. Run `quorate
 /// Copies everything, and opens the target instead of the source. Gives up if changes would be refused for longer than `limit`.
 pub async fn finish(copy: &mut Copy, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
     let prepared = tokio::select! {
-        prepared = prepare(copy) => prepared,
+        prepared = prepare(copy, limit) => prepared,
         () = signals.wait() => Err(interrupted()),
     };
     let mut comparison = prepared?;
@@ -54,7 +58,7 @@ fn interrupted() -> CliError {
 }
 
 /// Copies and compares everything while the source is in use.
-async fn prepare(copy: &mut Copy) -> Result<Comparison, CliError> {
+async fn prepare(copy: &mut Copy, limit: Duration) -> Result<Comparison, CliError> {
     let frozen_by = copy.source.freezes().await?;
     if let Some(member) = frozen_by.iter().find(|id| !copy.target.state.freezes.contains(id)) {
         let text = format!("the source has the alarm CORRUPT for member {member:x}");
@@ -64,7 +68,7 @@ async fn prepare(copy: &mut Copy) -> Result<Comparison, CliError> {
     // Users come first, so that no client reads keys without permission.
     copy.copy_settings().await?;
     let mut comparison = Comparison::begin(copy).await?;
-    let mut before = Duration::MAX;
+    let (mut before, mut slow_rounds) = (Duration::MAX, 0);
     loop {
         let revision = copy.source.revision().await?;
         let began = Instant::now();
@@ -72,8 +76,14 @@ async fn prepare(copy: &mut Copy) -> Result<Comparison, CliError> {
         comparison.reach(copy, revision).await?;
         let copied_within = began.elapsed();
         copy.copy_settings().await?;
-        if copied_within < CAUGHT_UP || copied_within >= before {
+        let is_gaining = copied_within < before;
+        if copied_within < CAUGHT_UP || (!is_gaining && copied_within < LAG_MAX.min(limit)) {
             return Ok(comparison);
+        }
+        slow_rounds += usize::from(!is_gaining);
+        if slow_rounds == SLOW_ROUNDS_MAX {
+            let text = format!("the target does not catch up; it is {copied_within:.1?} behind the source");
+            return Err(CliError::new(Kind::General, text).hint("Reduce the writes to the source, and run the command again"));
         }
         before = copied_within;
     }

@@ -91,6 +91,9 @@ impl ServerHandle {
         if !self.confirm_leadership().await? {
             return Ok(None);
         }
+        if self.state().migration.read().is_receiving() {
+            return Err(Unavailable::Timeout);
+        }
         if self.state().lessor.read().get(id).is_none() {
             // Catches up, as for renewals.
             self.linearizable().await?;
