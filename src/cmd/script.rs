@@ -241,7 +241,7 @@ mod tests {
         ];
         crate::mangle::never_panics_on_text(&good, |text| {
             if !text.contains(['"', '\'']) {
-                assert_eq!(words(text).unwrap(), text.split_whitespace().collect::<Vec<_>>());
+                assert_eq!(words(text).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
             }
             _ = (words(text), operation(text));
             for personality in [Personality::Quorate, Personality::Etcdctl] {

@@ -381,7 +381,7 @@ mod tests {
     fn flag_counts_match_etcd() {
         assert_eq!(shown().count(), 113 + 4);
         assert_eq!(IGNORED.len(), 15);
-        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 3);
+        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 4);
     }
 
     #[test]

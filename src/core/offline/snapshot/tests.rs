@@ -116,12 +116,13 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
     assert!(refused(&good[..good.len() - 32], false).contains("--skip-hash-check"));
     assert!(refused(&good[..60_000], true).contains("it is cut off"));
     assert!(!wanted.to.data_dir.exists());
-    // All leaf pages have a wrong id. It is found while the directory is being filled.
+    // The leaf pages with data have a wrong id. It is found while the directory is being filled.
     let mut damaged = good.clone();
-    damaged.chunks_mut(4096).filter(|page| page[8..10] == [2, 0]).for_each(|page| page[0] ^= 1);
+    let read_first = regex::bytes::Regex::new("storageVersion|clusterVersion|authUsers").unwrap();
+    damaged.chunks_mut(4096).filter(|page| page[8..10] == [2, 0] && !read_first.is_match(page)).for_each(|page| page[0] ^= 1);
     assert!(refused(&damaged, true).contains("it is damaged at page"));
     let identity = DataDir::open(&wanted.to.data_dir, None).and_then(|dir| dir.identity());
-    assert!(!wanted.to.data_dir.exists() || matches!(identity, Err(DataDirError::Unfinished { .. })), "{identity:?}");
+    assert!(matches!(identity, Err(DataDirError::Unfinished { .. })), "{identity:?}");
     // Another attempt begins anew. A complete directory is not overwritten.
     fs::write(&path, &good).unwrap();
     restore(&wanted, &mut |_, _| {}).unwrap();
