@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 use super::CASE_WITHIN;
 use crate::{
     auth::{self, NO_USER, with_token},
-    common::{Clients, header_revision, wait_until},
+    common::{Clients, wait_until},
     monitoring::get as get_path,
     robust::stalled_clients::{call, connection},
 };
@@ -354,17 +354,21 @@ async fn concurrent_compares(client: &mut LoadClient) {
     }
 }
 
-/// Each stream asks for the history of a large value. The server must close the connection before
-/// their buffers use up the memory.
+/// Each stream gets an event with a large value. The server must close the connection before their
+/// buffers use up the memory.
 async fn unread_watches(client: &mut LoadClient) {
-    let start_revision = header_revision(&client.txn(TxnRequest::default()).await.unwrap().header);
-    client.put_large().await;
-    let create = WatchCreateRequest { key: LARGE.into(), start_revision, ..Default::default() };
+    let create = WatchCreateRequest { key: LARGE.into(), ..Default::default() };
     let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
     let clients = Clients::to(&client.endpoint).await;
-    let calls = (0..1_200)
-        .map(async |_| clients.watch.clone().watch(with_token(&client.token, tokio_stream::once(request.clone()))).await);
+    let calls = (0..1_200).map(async |_| {
+        let request = with_token(&client.token, tokio_stream::once(request.clone()));
+        let mut events = clients.watch.clone().watch(request).await.unwrap().into_inner();
+        // A stream that cannot send its first response buffers no event, so memory would not run short.
+        assert!(events.message().await.unwrap().unwrap().created);
+        events
+    });
     let _unread = join_all(calls).await;
+    client.put_large().await;
     let is_closed = async || get_path(&client.endpoint, "/metrics").await.1.to_string().contains("connections_closed_total");
     wait_until(CASE_WITHIN, "the connection is closed", is_closed).await;
 }
