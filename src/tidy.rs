@@ -60,6 +60,7 @@ const CMD_MAY_USE: &[&str] = &[
     "message_json",
     "offline::new_cluster",
     "offline::recovery",
+    "offline::scratch_store",
     "offline::snapshot",
     "security::tls",
     "security::users",
