@@ -66,11 +66,12 @@ complete -c quorate -n "__fish_quorate_needs_command" -f -a "user" -d 'Manage us
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "role" -d 'Manage roles'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "lock" -d 'Hold a lock while a command runs, or until a signal'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "elect" -d 'Campaign in an election, or observe its leader'
+complete -c quorate -n "__fish_quorate_needs_command" -f -a "check" -d 'Check the speed and the memory use of the cluster'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "version" -d 'Print the version'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "options" -d 'List the global options'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "completion" -d 'Print the completion script of a shell'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "serve" -d 'Run a server'
-complete -c quorate -n "__fish_quorate_needs_command" -f -a "bench" -d 'Measure a server: throughput, latency, processor time'
+complete -c quorate -n "__fish_quorate_needs_command" -f -a "bench" -d 'Measure a server: throughput, latency, processor time, memory'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "sim" -d 'Simulate whole clusters under faults and check what their clients see'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "recover" -d 'Recover a cluster that has lost its quorum, from the data directories that are left'
 complete -c quorate -n "__fish_quorate_needs_command" -f -a "cert" -d 'Check TLS files'
@@ -1588,6 +1589,84 @@ complete -c quorate -n "__fish_quorate_using_subcommand elect" -l hex -d 'Print 
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l debug -d 'Log the client\'s actions to stderr'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
 complete -c quorate -n "__fish_quorate_using_subcommand elect" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l insecure-transport -d 'Connect without TLS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l cert -d 'Certificate file that identifies this client' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l key -d 'Key file of the certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l cacert -d 'CA bundle that verifies the server\'s certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l auth-jwt-token -d 'JSON web token to authenticate with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l user -d 'User to authenticate as, with or without the password: name[:password]' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l discovery-srv-name -d 'Service name to ask DNS for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l hex -d 'Print byte strings in hexadecimal'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l debug -d 'Log the client\'s actions to stderr'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -f -a "perf" -d 'Check that the cluster sustains a rate of writes for a minute'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and not __fish_seen_subcommand_from perf datascale" -f -a "datascale" -d 'Check how much memory the first endpoint needs for a number of keys'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l load -d 'Writes per second: s (150), m (1000), l (8000) or xl (15000)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l prefix -d 'Prefix for the keys; it must have no keys, and is deleted afterwards' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l duration -d 'Write for this long instead of a minute' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l insecure-transport -d 'Connect without TLS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l cert -d 'Certificate file that identifies this client' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l key -d 'Key file of the certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l cacert -d 'CA bundle that verifies the server\'s certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l auth-jwt-token -d 'JSON web token to authenticate with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l user -d 'User to authenticate as, with or without the password: name[:password]' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l discovery-srv-name -d 'Service name to ask DNS for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l auto-compact -d 'Afterwards compact the history of the whole store'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l auto-defrag -d 'Afterwards defragment the members at the endpoints'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l hex -d 'Print byte strings in hexadecimal'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l debug -d 'Log the client\'s actions to stderr'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from perf" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l load -d 'Keys to write: s (10000), m (100000), l (1000000) or xl (3000000)' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l prefix -d 'Prefix for the keys; it must have no keys, and is deleted afterwards' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l total -d 'Write this many keys instead' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l command-timeout -d 'Timeout for a command, including the time to connect' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l keepalive-time -d 'Time between keep-alive pings on a busy connection, at least 10s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l keepalive-timeout -d 'Time to wait for the answer to a keep-alive ping' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l max-request-bytes -d 'Largest request to send, in bytes; 0 means 2 MiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l max-recv-bytes -d 'Largest response to accept, in bytes; 0 means 2 GiB' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l insecure-transport -d 'Connect without TLS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l insecure-discovery -d 'Accept insecure records when discovering endpoints by DNS' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l cert -d 'Certificate file that identifies this client' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l key -d 'Key file of the certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l cacert -d 'CA bundle that verifies the server\'s certificate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l auth-jwt-token -d 'JSON web token to authenticate with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l user -d 'User to authenticate as, with or without the password: name[:password]' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -s d -l discovery-srv -d 'Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l discovery-srv-name -d 'Service name to ask DNS for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l auto-compact -d 'Afterwards compact the history of the whole store'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l auto-defrag -d 'Afterwards defragment the members at the endpoints'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l hex -d 'Print byte strings in hexadecimal'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l debug -d 'Log the client\'s actions to stderr'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -l insecure-skip-tls-verify -d 'Do not verify the server\'s certificate'
+complete -c quorate -n "__fish_quorate_using_subcommand check; and __fish_seen_subcommand_from datascale" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l endpoints -d 'Addresses of the members, separated by commas; the next one is tried when one does not answer' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -s w -l write-out -d 'Set the output format: fields, json, protobuf, simple or table' -r
 complete -c quorate -n "__fish_quorate_using_subcommand version" -l dial-timeout -d 'Timeout for establishing a connection' -r
@@ -1809,85 +1888,138 @@ false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -l unsafe-no-fsync -d 'Answer before data is on disk (refused)' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand serve" -s h -l help -d 'Print help'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l dial-timeout -d 'Timeout for establishing a connection' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l cert -d 'Certificate file that identifies this client' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l vs -d 'Compare with these servers: rounds alternate between both' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l vs-pid -d 'Processes of the servers to compare with' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l rounds -d 'Rounds on each side of a comparison' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "put" -d 'Put one key in each request'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "load" -d 'Fill the store: put each of --total different keys once, in random order'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "range" -d 'Get one range in each request, or without KEY one key of the key space'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "txn" -d 'Put several keys in each transaction'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "txn-put" -d 'Put several keys in each transaction'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "watch" -d 'Put to watched keys and count the received events'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "lease" -d 'Keep a lease of each client alive, or grant leases'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "lease-keepalive" -d 'Keep a lease of each client alive, or grant leases'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put watch lease lease-keepalive login" -f -a "login" -d 'Log in repeatedly'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "put" -d 'Put one key in each request'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "load" -d 'Fill the store: put each of --total different keys once, in random order'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "range" -d 'Get one range in each request, or without KEY one key of the key space'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "txn" -d 'Put several keys in each transaction'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "txn-put" -d 'Put several keys in each transaction'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "txn-mixed" -d 'Mix transactions that read a range with transactions that put a key'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "stm" -d 'Read and write keys in software transactions, which are repeated after a conflict'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "watch" -d 'Put to watched keys and count the received events'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "watch-get" -d 'Get a key repeatedly while watchers catch up with past events'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "watch-latency" -d 'Measure the time from the response of a put to its events'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "lease" -d 'Keep a lease of each client alive, or grant leases'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "lease-keepalive" -d 'Keep a lease of each client alive, or grant leases'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "login" -d 'Log in repeatedly as --user'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "kubernetes" -d 'Act as the API servers of a Kubernetes cluster: node leases, pod churn, lists and watches'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "k8s" -d 'Act as the API servers of a Kubernetes cluster: node leases, pod churn, lists and watches'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "mvcc" -d 'Measure the storage engine without a server, in a temporary directory below the current one'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and not __fish_seen_subcommand_from put load range txn txn-put txn-mixed stm watch watch-get watch-latency lease lease-keepalive login kubernetes k8s mvcc suite" -f -a "suite" -d 'Start Quorate and the server of --vs COMMAND, and compare them under a table of loads'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key-space-size -d 'Number of distinct keys' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l val-size -d 'Size of each value in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l compact-interval -d 'Compact the history of the whole store at this interval; 0 means never' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l compact-index-delta -d 'Revisions that a compaction keeps' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l check-hashkv -d 'Afterwards measure how long the first endpoint takes to hash its keys'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from put" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from load" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l consistency -d 'Read linearizable (l) or serializable (s)' -r -f -a "l\t'Linearizable: a read sees all acknowledged writes'
 s\t'Serializable: the member answers from its local data, which may be stale'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l limit -d 'Get this many keys at most, 0 for all' -r
@@ -1900,25 +2032,42 @@ complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_s
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l prefix -d 'Get all keys that begin with KEY'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l paginate -d 'Get the range in pages of 10000 keys, all at the same revision'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l stream -d 'Get the range as a stream (etcd 3.7 and later)'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from range" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l txn-ops -d 'Puts in each transaction; their keys follow each other in the key space' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key-space-size -d 'Number of distinct keys' -r
@@ -1927,26 +2076,40 @@ false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l txn-ops -d 'Puts in each transaction; their keys follow each other in the key space' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key-space-size -d 'Number of distinct keys' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l sequential-keys -d 'Use the keys in sequence, not at random' -r -f -a "true\t''
@@ -1954,125 +2117,536 @@ false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l val-size -d 'Size of each value in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-put" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l rw-ratio -d 'Reads for each write' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l end-key -d 'End of the range to read; without effect under the name benchmark, as in etcd' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l limit -d 'Read this many keys at most, 0 for all' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l consistency -d 'Read linearizable (l) or serializable (s)' -r -f -a "l\t'Linearizable: a read sees all acknowledged writes'
+s\t'Serializable: the member answers from its local data, which may be stale'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l key-space-size -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l key-size -d 'Size of each key in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l val-size -d 'Size of each value in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from txn-mixed" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l isolation -d 'Isolation of the transactions' -r -f -a "c\t'Read committed: nothing is checked'
+r\t'Repeatable reads: the keys that were read must be unchanged'
+s\t'Serializable: also, all keys are read at one revision'
+ss\t'Serializable snapshot: also, the written keys must be unchanged'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l keys -d 'Number of distinct keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l keys-per-txn -d 'Keys that each transaction reads' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l txn-wr-percent -d 'Percentage of those keys that it also writes, rounded down' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l stm-locker -d 'Lock around each transaction' -r -f -a "stm\t'No lock'
+lock-client\t'A lock that the client builds from keys and watches'
+lock-rpc\t'The server\'s lock service'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l val-size -d 'Size of each value in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from stm" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l streams -d 'Watch streams, spread over the connections' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watchers-per-stream -l watch-per-stream -d 'Watchers on each stream' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watched-keys -l watched-key-total -d 'Number of distinct keys to watch' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l watched-keys -l watched-key-total -d 'Number of keys to watch' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l key-space-size -d 'Draw the watched keys from this many keys; by default they all differ (1 under the name benchmark)' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l puts -l put-total -d 'Number of puts to the watched keys; an alternative to --total or --duration' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l put-rate -d 'Puts per second; an alternative to --rate' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l key-size -d 'Size of each key in bytes' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l val-size -d 'Size of each value in bytes, 8 or more' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l sequential-keys -d 'Draw the watched keys in sequence, not at random'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l watchers -d 'Watchers on all streams together' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l streams -d 'Watch streams, spread over the connections' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l events -d 'Past events for each watcher' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-get" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l streams -d 'Watch streams, spread over the connections' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l watchers-per-stream -d 'Watchers on each stream' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l put-total -d 'Number of puts; an alternative to --total or --duration' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l put-rate -d 'Puts per second, by default 100; an alternative to --rate' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l key-size -d 'Size of the key in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l val-size -d 'Size of each value in bytes' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l prevkv -d 'Ask for the previous value in each event'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from watch-latency" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l grant -d 'Grant a new lease in each request instead' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l ttl -d 'Time to live of each lease, in seconds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l grant -d 'Grant a new lease in each request instead' -r -f -a "true\t''
 false\t''"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l ttl -d 'Time to live of each lease, in seconds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s h -l help -d 'Print help'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l user -d 'User to log in as, with or without the password: name[:password]' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from lease-keepalive" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l clients -d 'Clients, each with one request in flight' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l total -d 'Requests to send, by default 10000 (watch: 1000) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l timeout -d 'Timeout for a request' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l dial-timeout -d 'Timeout for establishing a connection' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l cert -d 'Certificate file that identifies this client' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l key -d 'Use this key for the certificate' -r -F
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s o -l output -d 'Report as text or as one JSON object' -r -f -a "text\t''
-json\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l report -d 'Also write an HTML report with plots to this file' -r -F
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l seed -d 'Seed for random keys and values' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l server-pid -d 'Also measure the processor time of these server processes on this machine' -r
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l vs -d 'Compare with these servers: rounds alternate between both' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l vs-pid -d 'Processes of the servers to compare with' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l rounds -d 'Rounds on each side of a comparison' -r
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l target-leader -d 'Send only to the endpoint that is the leader'
 complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
-complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s h -l help -d 'Print help'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from login" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l nodes -d 'Nodes, each with a lease object' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l pods -d 'Pods at the start; each deleted pod is replaced' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l api-servers -d 'API servers, each of which watches all pods and node leases' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l prefix -d 'Prefix for the objects; it must have no keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l compact-interval -d 'Compact the history of the whole store at this interval; 0 means never' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l compact-index-delta -d 'Revisions that a compaction keeps' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l keep -d 'Keep the objects instead of deleting the prefix afterwards'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from kubernetes" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l nodes -d 'Nodes, each with a lease object' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l pods -d 'Pods at the start; each deleted pod is replaced' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l api-servers -d 'API servers, each of which watches all pods and node leases' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l prefix -d 'Prefix for the objects; it must have no keys' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l compact-interval -d 'Compact the history of the whole store at this interval; 0 means never' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l compact-index-delta -d 'Revisions that a compaction keeps' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l keep -d 'Keep the objects instead of deleting the prefix afterwards'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from k8s" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l batch-interval -d 'Commit to disk after this many milliseconds' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l batch-limit -d 'Commit to disk after this many puts' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from mvcc" -f -a "put" -d 'Put random keys; the results count single puts, also in transactions'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l members -d 'Members on each side' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l only -d 'Run only these loads' -r -f -a "put-1\t''
+put-100\t''
+put-1000\t''
+put-random\t''
+put-open-loop\t''
+get\t''
+get-serializable\t''
+list\t''
+txn\t''
+stm\t''
+keep-alive\t''
+watch\t''
+kubernetes\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l dir -d 'Directory for the temporary data of the servers, on the disk to measure' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l endpoints -d 'Servers to send to; connections are spread over them in turn' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l auto-sync-interval -d 'If above 0, send to all voting members; the member list is read once, before the run' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l connections -l conns -d 'Connections to open; client N uses connection N modulo this' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l clients -d 'Clients, each with one request in flight' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l total -d 'Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l duration -d 'Send for this long, such as 10s or 1m30s' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l rate -d 'Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l arrivals -d 'How requests are spread at a rate; by default even, and limited under the name benchmark' -r -f -a "even\t'Open loop with equal intervals'
+poisson\t'Open loop with random intervals, as from many independent clients'
+limited\t'Closed loop that stays below the rate; latency counts from when a request is sent'"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l timeout -d 'Timeout for a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l dial-timeout -d 'Timeout for establishing a connection; 0 means that of a request' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l cacert -d 'CA bundle that verifies the servers\' certificates, instead of the system\'s CAs' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l cert -d 'Certificate file that identifies this client' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l key -d 'Use this key for the certificate' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l user -d 'User to log in as: name[:password]; a missing password is asked for' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l password -d 'Password of the user' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -s o -l output -d 'Format of the results; by default text, and benchmark under that name' -r -f -a "text\t''
+json\t''
+csv\t''
+html\t''
+benchmark\t''"
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l report -d 'Also write an HTML report with plots to this file' -r -F
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l seed -d 'Seed for random keys and values' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l server-pid -d 'Read processor time and memory from these local processes, instead of /metrics of the endpoints' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l vs -d 'Compare with these endpoints in alternating rounds; for suite, the command that starts the other server' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l vs-pid -d 'Processes of the servers to compare with' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l rounds -d 'Rounds on each side of a comparison' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l pause -d 'Pause between rounds, so that background work of one server does not slow the other' -r
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l target-leader -d 'Send only to the endpoint that is the leader'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l insecure-skip-tls-verify -d 'Trust any certificate of a server'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l sample -d 'Print a line for each second, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l precise -d 'Print all digits, in the format benchmark'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -l report-perfdash -d 'Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts'
+complete -c quorate -n "__fish_quorate_using_subcommand bench; and __fish_seen_subcommand_from suite" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l seed -d 'Run only this seed' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l seeds -d 'Run this many seeds' -r
 complete -c quorate -n "__fish_quorate_using_subcommand sim" -l first-seed -d 'First seed to run' -r

@@ -144,6 +144,8 @@ enum Verb {
     Role(role::Verb),
     Lock(lock::Args),
     Elect(elect::Args),
+    #[command(subcommand)]
+    Check(bench::check::Verb),
     Version(version::Args),
     Options(options::Args),
     Completion(completion::Args),
@@ -152,7 +154,7 @@ enum Verb {
 /// Commands with separate flags instead of the global ones.
 const TOOLS: [&str; 6] = ["serve", "bench", "sim", "recover", "cert", "generate"];
 /// Commands of etcdctl that are not built yet.
-const NOT_BUILT: [&str; 3] = ["check", "downgrade", "make-mirror"];
+const NOT_BUILT: [&str; 2] = ["downgrade", "make-mirror"];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
@@ -171,7 +173,7 @@ fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
         "etcd" => Some(serve::run(serve::Program::Etcd, args)),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
         "etcdutl" => Some(read_tool(args, etcdutl::Cli::run).unwrap_or_else(|error| error.report())),
-        "benchmark" => Some(not_built(name).report()),
+        "benchmark" => Some(bench::benchmark::run(args).unwrap_or_else(|error| error.report())),
         _ => None,
     }
 }
@@ -261,6 +263,7 @@ fn commands(personality: Personality) -> Command {
     }
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace"]))
         .mut_subcommand("move-leader", extensions::hide_flags)
+        .mut_subcommand("check", |command| command.mut_subcommands(extensions::hide_flags))
         .mut_subcommand("lock", extensions::hide_flags)
         .mut_subcommand("put", extensions::hide_flags)
 }
@@ -351,6 +354,7 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
             Verb::Role(verb) => verb.run(context).await,
             Verb::Lock(args) => args.run(context).await,
             Verb::Elect(args) => args.run(context).await,
+            Verb::Check(verb) => Box::pin(verb.run(context)).await,
             Verb::Version(_) => version::print(context.personality),
             Verb::Options(_) => options::print(),
             Verb::Completion(args) => args.run(context),

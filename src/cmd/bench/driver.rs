@@ -5,18 +5,29 @@
 //! what a connection has received, lets its clients count responses and write the next requests,
 //! and sends those requests together.
 
-use std::{cell::RefCell, collections::BTreeSet, future::Future, time::Duration};
+use std::{cell::RefCell, future::Future, time::Duration};
 
 use bytes::Bytes;
-use futures_util::stream::{FuturesUnordered, StreamExt};
+use futures_util::{
+    future::LocalBoxFuture,
+    stream::{FuturesUnordered, StreamExt},
+};
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
-    cpu::Meter,
     flags::Load,
-    pace::{Schedule, Ticket},
-    report::{Report, Tally},
-    wire::{Caller, Endpoint, Failure, Link},
+    pace::{Pace, Schedule, Ticket},
+    pool::Pool,
+    progress::Progress,
+    report::Report,
+    tally::Tally,
+    usage::Meter,
+    wire::{Caller, Failure},
 };
+
+/// A request that needs several calls, or the content of a response. It gets the number of its
+/// client.
+pub type Steps<'a> = dyn Fn(usize, Ticket) -> LocalBoxFuture<'a, Result<(), Failure>> + 'a;
 
 /// A kind of request with one response.
 pub trait Operation {
@@ -44,85 +55,64 @@ pub struct Run {
     pub elapsed: Duration,
 }
 
-/// The connections of a run, distributed over the endpoints.
-pub struct Pool {
-    links: Vec<Link>,
-}
-
-impl Pool {
-    /// Opens all connections.
-    ///
-    /// # Errors
-    /// The first failed connection.
-    pub async fn connect(endpoints: &[Endpoint], load: &Load) -> anyhow::Result<Pool> {
-        let mut links = Vec::with_capacity(load.connections);
-        for endpoint in endpoints.iter().cycle().take(load.connections) {
-            links.push(Link::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?);
-        }
-        Ok(Pool { links })
-    }
-
-    /// The endpoints in use, without duplicates.
-    pub fn endpoints(&self) -> Vec<String> {
-        let names: BTreeSet<String> = self.links.iter().map(|link| link.endpoint().to_string()).collect();
-        names.into_iter().collect()
-    }
-
-    /// A caller for client or stream number `n`.
-    pub fn caller(&self, n: usize, path: &str, load: &Load) -> Caller {
-        self.links[n % self.links.len()].caller(path, load.timeout)
-    }
-}
-
 /// Runs `operation` and returns its report as `name`, with processor time.
 ///
 /// # Errors
 /// No timer can be created, or a server process to measure does not exist.
 pub async fn measure(name: &str, pool: &Pool, load: &Load, operation: impl Operation) -> anyhow::Result<Report> {
-    let meter = Meter::start(&load.server_pids)?;
+    let meter = Meter::start(pool, load).await?;
     let run = drive(pool, load, &RefCell::new(operation)).await?;
-    let used = meter.used()?;
-    let mut report = Report {
-        operation: name.to_owned(),
-        endpoints: pool.endpoints(),
-        clients: load.clients,
-        connections: load.connections,
-        rate: load.pace.rate,
-        figures: run.tally.figures(run.elapsed),
-        unsent: load.pace.rate.map(|_| run.unsent),
-        interrupted: run.interrupted,
-        sent_late_us: run.sent_late.as_ref().map(Tally::latency_us),
-        ..Report::default()
-    };
-    report.set_cpu(used);
-    report.add_errors(&run.tally);
-    Ok(report)
+    Ok(Report::new(name, pool, load, &run, meter.used().await?))
+}
+
+/// Like [`measure`], for requests of several steps.
+pub async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'_>) -> anyhow::Result<Report> {
+    let meter = Meter::start(pool, load).await?;
+    let run = drive_steps(load.pace, load.clients, &load.progress, steps).await?;
+    Ok(Report::new(name, pool, load, &run, meter.used().await?))
 }
 
 /// Runs all clients until the schedule has ended, all connections are lost, or the user interrupts.
 ///
 /// # Errors
 /// No timer can be created.
-pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<impl Operation>) -> anyhow::Result<Run> {
+pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation + '_>) -> anyhow::Result<Run> {
     let path = operation.borrow().path();
+    let callers = (0..load.clients).map(|n| (n, pool.caller(n, path))).collect();
+    let request = async |(n, caller): &mut (usize, Caller), ticket: Ticket| {
+        let message = operation.borrow_mut().message(*n, &ticket);
+        let outcome = caller.call(message).await;
+        operation.borrow_mut().finished(*n, outcome.is_ok());
+        outcome
+    };
+    drive_clients(load.pace, callers, &load.progress, request).await
+}
+
+/// Like [`drive`], for requests of several steps.
+pub async fn drive_steps(pace: Pace, clients: usize, progress: &Progress, steps: &Steps<'_>) -> anyhow::Result<Run> {
+    drive_clients(pace, (0..clients).collect(), progress, async |n: &mut usize, ticket: Ticket| steps(*n, ticket).await).await
+}
+
+async fn drive_clients<C>(
+    pace: Pace,
+    clients: Vec<C>,
+    progress: &Progress,
+    request: impl AsyncFn(&mut C, Ticket) -> Result<(), Failure>,
+) -> anyhow::Result<Run> {
     let tally = RefCell::new(Tally::default());
-    let sent_late = RefCell::new(load.pace.rate.map(|_| Tally::default()));
-    let mut callers: Vec<Caller> = (0..load.clients).map(|n| pool.caller(n, path, load)).collect();
-    let schedule = Schedule::start(load.pace)?;
-    let mut clients: FuturesUnordered<_> = callers
-        .iter_mut()
-        .enumerate()
-        .map(|(n, caller)| run_client(n, caller, &schedule, operation, &tally, &sent_late))
-        .collect();
+    let sent_late = RefCell::new(pace.is_open_loop().then(Tally::default));
+    // Listening begins before the first request, so that the caller can clean up after any interrupt.
+    let mut interrupts = signal(SignalKind::interrupt())?;
+    let schedule = Schedule::start(pace)?;
+    let mut clients: FuturesUnordered<_> =
+        clients.into_iter().map(|client| run_client(client, &request, &schedule, &tally, &sent_late)).collect();
     let all_done = async { while clients.next().await.is_some() {} };
     let interrupt = async {
-        // Without a handler, the signal ends the process.
-        if tokio::signal::ctrl_c().await.is_ok() {
-            schedule.stop();
-        }
+        interrupts.recv().await;
+        schedule.stop();
         std::future::pending().await
     };
-    run_with_helpers(all_done, schedule.wake_sleepers(), load.progress.follow(&tally), interrupt).await?;
+    run_with_helpers(all_done, schedule.wake_sleepers(), progress.follow(&tally), interrupt).await?;
     let elapsed = schedule.started().elapsed();
     drop(clients);
     Ok(Run {
@@ -134,11 +124,10 @@ pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<impl Operation>
     })
 }
 
-async fn run_client(
-    n: usize,
-    caller: &mut Caller,
+async fn run_client<C>(
+    mut client: C,
+    request: &impl AsyncFn(&mut C, Ticket) -> Result<(), Failure>,
     schedule: &Schedule,
-    operation: &RefCell<impl Operation>,
     tally: &RefCell<Tally>,
     sent_late: &RefCell<Option<Tally>>,
 ) {
@@ -146,11 +135,9 @@ async fn run_client(
         if let Some(sent_late) = sent_late.borrow_mut().as_mut() {
             sent_late.add(ticket.intended.elapsed(), Ok(()));
         }
-        let message = operation.borrow_mut().message(n, &ticket);
-        let outcome = caller.call(message).await;
+        let outcome = request(&mut client, ticket).await;
         let lost = matches!(outcome, Err(Failure::Lost { .. }));
-        operation.borrow_mut().finished(n, outcome.is_ok());
-        tally.borrow_mut().add(ticket.intended.elapsed(), outcome);
+        tally.borrow_mut().add_since(ticket.intended, outcome);
         if lost {
             break;
         }

@@ -4,15 +4,16 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, bail};
 use clap::{ArgAction, ValueEnum};
+use quorate_proto::etcdserverpb::AuthenticateRequest;
 
 use super::{
     keys::{KeySpace, Order},
-    pace::Pace,
+    pace::{Arrivals, Pace},
     progress::Progress,
     wire::Endpoint,
 };
 use crate::{
-    cmd::gotext::parse_nanos,
+    cmd::{gotext::parse_nanos, terminal},
     core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles},
 };
 
@@ -29,17 +30,27 @@ const SIZE_BYTES_MAX: usize = 64 << 20;
 
 /// Flags of every benchmark.
 #[derive(clap::Args, Clone, Debug)]
+#[command(next_help_heading = "Options of all benchmarks")]
 pub struct Shared {
+    /// The program was called as `benchmark`.
+    #[arg(skip)]
+    pub as_benchmark: bool,
     /// Servers to send to; connections are spread over them in turn
     #[arg(long, global = true, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     pub endpoints: Vec<Endpoint>,
+    /// Send only to the endpoint that is the leader
+    #[arg(long, global = true)]
+    pub target_leader: bool,
+    /// If above 0, send to all voting members; the member list is read once, before the run
+    #[arg(long, global = true, value_parser = parse_duration, default_value = "0", value_name = "DURATION")]
+    pub auto_sync_interval: Duration,
     /// Connections to open; client N uses connection N modulo this
     #[arg(long, visible_alias = "conns", global = true, default_value_t = 1)]
     pub connections: usize,
     /// Clients, each with one request in flight
     #[arg(long, global = true, default_value_t = 1)]
     pub clients: usize,
-    /// Requests to send, by default 10000 (watch: 1000) unless --duration is given
+    /// Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given
     #[arg(long, global = true)]
     pub total: Option<u64>,
     /// Send for this long, such as 10s or 1m30s
@@ -48,10 +59,13 @@ pub struct Shared {
     /// Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers
     #[arg(long, global = true, default_value_t = 0.0)]
     pub rate: f64,
+    /// How requests are spread at a rate; by default even, and limited under the name benchmark
+    #[arg(long, global = true, value_enum)]
+    pub arrivals: Option<Arrivals>,
     /// Timeout for a request
     #[arg(long, global = true, value_parser = parse_duration, default_value = "10s")]
     pub timeout: Duration,
-    /// Timeout for establishing a connection
+    /// Timeout for establishing a connection; 0 means that of a request
     #[arg(long, global = true, value_parser = parse_duration, default_value = "5s")]
     pub dial_timeout: Duration,
     /// CA bundle that verifies the servers' certificates, instead of the system's CAs
@@ -66,18 +80,36 @@ pub struct Shared {
     /// Trust any certificate of a server
     #[arg(long, global = true)]
     pub insecure_skip_tls_verify: bool,
-    /// Report as text or as one JSON object
-    #[arg(short, long, global = true, value_enum, default_value = "text")]
-    pub output: Output,
+    /// User to log in as: name[:password]; a missing password is asked for
+    #[arg(long, global = true, default_value = "", hide_default_value = true)]
+    pub user: String,
+    /// Password of the user
+    #[arg(long, global = true, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    pub password: String,
+    /// Format of the results; by default text, and benchmark under that name
+    #[arg(short, long, global = true, value_enum)]
+    pub output: Option<Output>,
+    /// Also write an HTML report with plots to this file
+    #[arg(long, global = true, value_name = "FILE")]
+    pub report: Option<PathBuf>,
+    /// Print a line for each second, in the format benchmark
+    #[arg(long, global = true)]
+    pub sample: bool,
+    /// Print all digits, in the format benchmark
+    #[arg(long, global = true)]
+    pub precise: bool,
+    /// Also write percentiles for perfdash to $ARTIFACTS or ./_artifacts
+    #[arg(long, global = true)]
+    pub report_perfdash: bool,
     /// Seed for random keys and values
     #[arg(long, global = true, default_value_t = 1)]
     pub seed: u64,
-    /// Also measure the processor time of these server processes on this machine
+    /// Read processor time and memory from these local processes, instead of /metrics of the endpoints
     #[arg(long, global = true, value_delimiter = ',', value_name = "PID")]
     pub server_pid: Vec<u32>,
-    /// Compare with these servers: rounds alternate between both
-    #[arg(long, global = true, value_delimiter = ',', value_name = "ENDPOINT")]
-    pub vs: Vec<Endpoint>,
+    /// Compare with these endpoints in alternating rounds; for suite, the command that starts the other server
+    #[arg(long, global = true, value_name = "ENDPOINTS|COMMAND")]
+    pub vs: Vec<String>,
     /// Processes of the servers to compare with
     #[arg(long, global = true, value_delimiter = ',', value_name = "PID", requires = "vs")]
     pub vs_pid: Vec<u32>,
@@ -94,6 +126,9 @@ pub struct Shared {
 pub enum Output {
     Text,
     Json,
+    Csv,
+    Html,
+    Benchmark,
 }
 
 /// Sizes of keys and values.
@@ -120,6 +155,11 @@ pub struct KeyArgs {
 
 /// The checked flags of one run.
 pub struct Load {
+    /// Keys and defaults are those of etcd's `benchmark`.
+    pub as_benchmark: bool,
+    pub target_leader: bool,
+    pub all_members: bool,
+    pub user: Option<AuthenticateRequest>,
     pub clients: usize,
     pub connections: usize,
     pub pace: Pace,
@@ -142,32 +182,45 @@ impl Shared {
         check("--connections", self.connections, CONNECTIONS_MAX)?;
         check("--clients", self.clients, CLIENTS_MAX)?;
         check_rate("--rate", self.rate)?;
-        if self.timeout.is_zero() || self.dial_timeout.is_zero() || self.duration.is_some_and(|d| d.is_zero()) {
-            bail!("--timeout, --dial-timeout and --duration must be above zero");
+        if self.timeout.is_zero() || self.duration.is_some_and(|d| d.is_zero()) {
+            bail!("--timeout and --duration must be above zero");
         }
         let total = self.total.or(if self.duration.is_none() { Some(total_default) } else { None });
         if total == Some(0) {
             bail!("--total must be above zero");
         }
-        let pace = Pace { total, duration: self.duration, rate: Some(self.rate).filter(|&rate| rate > 0.0) };
+        let arrivals = self.arrivals.unwrap_or(if self.as_benchmark { Arrivals::Limited } else { Arrivals::Even });
+        let pace = Pace { total, arrivals, duration: self.duration, rate: Some(self.rate).filter(|&rate| rate > 0.0) };
         Ok(Load {
+            as_benchmark: self.as_benchmark,
+            target_leader: self.target_leader,
+            all_members: !self.auto_sync_interval.is_zero(),
+            user: super::login::request(&self.user, &self.password),
             clients: self.clients,
             connections: self.connections,
             pace,
             timeout: self.timeout,
-            dial_timeout: self.dial_timeout,
+            dial_timeout: if self.dial_timeout.is_zero() { self.timeout } else { self.dial_timeout },
             tls: self.tls()?,
             seed: self.seed,
             server_pids: server_pids.to_vec(),
             progress: Progress::default(),
         })
     }
-}
 
-impl Shared {
+    /// Returns the format of the results.
+    pub fn output(&self) -> Output {
+        self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise { Output::Benchmark } else { Output::Text })
+    }
+
+    /// Returns the endpoints to compare with.
+    pub fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
+        self.vs.iter().flat_map(|list| list.split(',')).map(|endpoint| endpoint.parse::<Endpoint>().context("--vs")).collect()
+    }
+
     fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
         let is_asked_for = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
-        if !is_asked_for && !self.endpoints.iter().chain(&self.vs).any(Endpoint::needs_tls) {
+        if !is_asked_for && !self.endpoints.iter().chain(&self.vs_endpoints()?).any(Endpoint::needs_tls) {
             return Ok(None);
         }
         let identity = self.cert.clone().zip(self.tls_key.clone()).map(|(cert, key)| IdentityFiles { cert, key });
@@ -179,6 +232,21 @@ impl Shared {
         };
         Ok(Some(Arc::new(ClientTls::new(&settings)?)))
     }
+}
+
+impl Load {
+    /// Returns `keys` keys of `key_bytes` each.
+    pub fn key_space(&self, keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+        if self.as_benchmark { KeySpace::binary(keys, key_bytes) } else { KeySpace::new(keys, key_bytes) }
+    }
+}
+
+/// Asks for the password if there is a user without one.
+pub fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()> {
+    if !user.is_empty() && !user.contains(':') && password.is_empty() {
+        *password = terminal::ask_password("Password: ").context("failed to ask for the password")?;
+    }
+    Ok(())
 }
 
 /// # Errors
@@ -213,8 +281,8 @@ impl KeyArgs {
     ///
     /// # Errors
     /// It is empty or does not fit the key size.
-    pub fn space(&self, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        KeySpace::new(self.key_space_size, key_bytes)
+    pub fn space(&self, load: &Load, key_bytes: usize) -> anyhow::Result<KeySpace> {
+        load.key_space(self.key_space_size, key_bytes)
     }
 
     /// The order in which keys are used.
@@ -224,7 +292,7 @@ impl KeyArgs {
 }
 
 /// Parses `1h2m3.5s`, `250ms`, `10us`, or a plain number of seconds.
-fn parse_duration(text: &str) -> anyhow::Result<Duration> {
+pub fn parse_duration(text: &str) -> anyhow::Result<Duration> {
     let duration = match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
         Err(_) => parse_nanos(text).ok().and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos),

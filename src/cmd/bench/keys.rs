@@ -2,14 +2,17 @@
 //!
 //! Key number `i` of a key space is `i` in decimal, padded with zeros to the key size. So keys are
 //! readable, sorted by number, and the same in every operation: `range` finds what `load` has
-//! written.
+//! written. etcd's tools have binary keys instead ([`KeySpace::binary`]).
 //!
 //! A message is encoded once, as a [`Template`]. A request is a copy of it with other keys written
 //! into its slots.
 
 use anyhow::bail;
 use bytes::{Bytes, BytesMut};
-use prost::Message;
+use prost::{
+    Message,
+    encoding::{encode_varint, encoded_len_varint},
+};
 use rand::{Rng, SeedableRng, rngs::SmallRng};
 
 use super::wire::frame;
@@ -19,20 +22,33 @@ use super::wire::frame;
 pub struct KeySpace {
     keys: u64,
     key_bytes: usize,
+    is_binary: bool,
 }
 
 impl KeySpace {
     /// # Errors
     /// No keys, or more keys than numbers with `key_bytes` digits.
     pub fn new(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+        KeySpace { keys, key_bytes, is_binary: false }.checked()
+    }
+
+    /// Returns the keys of etcd's tools: the number as a signed varint, followed by zero bytes.
+    pub fn binary(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+        KeySpace { keys, key_bytes, is_binary: true }.checked()
+    }
+
+    fn checked(self) -> anyhow::Result<KeySpace> {
+        let KeySpace { keys, key_bytes, is_binary } = self;
         if keys == 0 {
             bail!("a key space needs at least one key: give --key-space-size of 1 or more");
         }
-        let digits = (keys - 1).checked_ilog10().unwrap_or(0) as usize + 1;
+        let last = keys - 1;
+        let digits =
+            if is_binary { encoded_len_varint(last.saturating_mul(2)) } else { last.checked_ilog10().unwrap_or(0) as usize + 1 };
         if key_bytes < digits {
             bail!("{keys} different keys need {digits} bytes each: raise --key-size, now {key_bytes}");
         }
-        Ok(KeySpace { keys, key_bytes })
+        Ok(self)
     }
 
     /// How many keys there are.
@@ -41,8 +57,13 @@ impl KeySpace {
     }
 
     /// Writes key number `number` over `out`, which must be `key_bytes` long.
-    pub fn write(self, mut number: u64, out: &mut [u8]) {
+    pub fn write(self, mut number: u64, mut out: &mut [u8]) {
         assert!(number < self.keys && out.len() == self.key_bytes);
+        if self.is_binary {
+            out.fill(0);
+            encode_varint(number << 1, &mut out);
+            return;
+        }
         for digit in out.iter_mut().rev() {
             *digit = b'0' + (number % 10) as u8;
             number /= 10;
@@ -109,6 +130,16 @@ fn mix(x: u64) -> u64 {
     let x = (x ^ x >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let x = (x ^ x >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     x ^ x >> 31
+}
+
+/// Returns random number `step` of the series that belongs to `seed`.
+pub fn draw(seed: u64, step: u64) -> u64 {
+    mix(mix(seed).wrapping_add(step.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15)))
+}
+
+/// Like [`draw`], in `[0, 1)`.
+pub fn fraction(seed: u64, step: u64) -> f64 {
+    (draw(seed, step) >> 11) as f64 / (1u64 << 53) as f64
 }
 
 /// An incompressible value, determined by the seed.

@@ -9,16 +9,17 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest};
 
 use super::{
-    driver::{Operation, Pool, measure},
+    driver::{Operation, measure},
     flags::Load,
+    method,
     pace::Ticket,
+    pool::Pool,
     report::Report,
     wire::{Failure, frame},
 };
 
 /// Limit of concurrent grants while the clients' leases are created.
 const GRANTS_AT_ONCE: usize = 100;
-const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 
 /// Keep a lease of each client alive, or grant leases
 #[derive(clap::Args, Clone, Debug)]
@@ -49,7 +50,7 @@ impl LeaseArgs {
         let granting = stream::iter(0..load.clients).map(|client| {
             let request = request.clone();
             async move {
-                let lease: LeaseGrantResponse = pool.caller(client, GRANT, load).call_for(request).await?;
+                let lease: LeaseGrantResponse = pool.caller(client, method::GRANT).call_for(request).await?;
                 Ok::<_, Failure>(frame(&LeaseKeepAliveRequest { id: lease.id }))
             }
         });
@@ -60,7 +61,7 @@ impl LeaseArgs {
 
 impl Operation for Grants {
     fn path(&self) -> &'static str {
-        GRANT
+        method::GRANT
     }
 
     fn message(&mut self, _client: usize, _ticket: &Ticket) -> Bytes {
@@ -70,7 +71,7 @@ impl Operation for Grants {
 
 impl Operation for KeepAlives {
     fn path(&self) -> &'static str {
-        "/etcdserverpb.Lease/LeaseKeepAlive"
+        method::KEEP_ALIVE
     }
 
     fn message(&mut self, client: usize, _ticket: &Ticket) -> Bytes {

@@ -8,50 +8,39 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 use super::{
-    driver::{Operation, Pool, measure},
+    driver::{Operation, measure},
     flags::Load,
+    method::AUTHENTICATE,
     pace::Ticket,
+    pool::Pool,
     report::Report,
     wire::frame,
 };
 
-const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
-
-/// Log in repeatedly
+/// Log in repeatedly as --user
 #[derive(clap::Args, Clone, Debug)]
-pub struct LoginArgs {
-    /// User to log in as, with or without the password: name[:password]
-    #[arg(long, value_name = "USER")]
-    user: String,
-    /// Password of the user
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    password: String,
-}
+pub struct LoginArgs {}
 
 struct Logins {
     request: Bytes,
 }
 
-impl LoginArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-        let request = frame(&self.request());
-        for connection in 0..load.connections {
-            let mut caller = pool.caller(connection, AUTHENTICATE, load);
-            let answer: AuthenticateResponse = caller.call_for(request.clone()).await.context("cannot log in")?;
-            if answer.token.is_empty() {
-                bail!("the server returned no token");
-            }
+pub async fn run(pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    let request = frame(load.user.as_ref().context("login needs a user: give --user NAME:PASSWORD")?);
+    for connection in 0..load.connections {
+        let mut caller = pool.caller(connection, AUTHENTICATE);
+        let answer: AuthenticateResponse = caller.call_for(request.clone()).await.context("cannot log in")?;
+        if answer.token.is_empty() {
+            bail!("the server returned no token");
         }
-        measure("login", pool, load, Logins { request }).await
     }
+    measure("login", pool, load, Logins { request }).await
+}
 
-    fn request(&self) -> AuthenticateRequest {
-        let (name, password) = match self.user.split_once(':') {
-            Some((name, password)) if self.password.is_empty() => (name, password),
-            _ => (self.user.as_str(), self.password.as_str()),
-        };
-        AuthenticateRequest { name: name.to_owned(), password: password.to_owned() }
-    }
+/// Returns the login for the flags `--user` and `--password`, if there is a user.
+pub fn request(user: &str, password: &str) -> Option<AuthenticateRequest> {
+    let (name, password) = user.split_once(':').filter(|_| password.is_empty()).unwrap_or((user, password));
+    (!name.is_empty()).then(|| AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
 }
 
 impl Operation for Logins {
@@ -71,8 +60,7 @@ mod tests {
     #[test]
     fn password_is_part_of_user_or_separate() {
         let request = |user: &str, password: &str| {
-            let AuthenticateRequest { name, password } =
-                LoginArgs { user: user.to_owned(), password: password.to_owned() }.request();
+            let AuthenticateRequest { name, password } = request(user, password).unwrap();
             [name, password]
         };
         assert_eq!(request("u:p:q", ""), ["u", "p:q"]);

@@ -3,34 +3,55 @@
 //! ```text
 //! flags ──► Load ──► driver  runs all clients on one thread
 //!                      ├─ pace     when each request is sent (closed loop, or open loop)
-//!                      ├─ put, range, txn, lease, watch, login    what is sent
-//!                      ├─ wire     HTTP/2 and gRPC
-//!                      └─ report   counts responses and prints the result
+//!                      ├─ put, range, txn, stm, watch, kubernetes, …    what is sent
+//!                      ├─ pool     connections and login, on wire (HTTP/2 and gRPC)
+//!                      └─ tally    counts responses ──► report ──► formats
 //! ```
 //!
 //! - [`versus`] alternates rounds between two servers, because the speed of a machine changes over
 //!   minutes.
-//! - [`cpu`] measures the processor time of the server and of the generator.
+//! - [`suite`] starts both servers and compares them under a table of loads.
+//! - [`usage`] measures processor time and memory.
+//! - [`benchmark`] and [`check`] are etcd's tools of these names, on the same driver.
 //!
-//! Not supported: authenticated requests (only logins are measured), and reconnecting after a lost
-//! connection.
+//! Not supported: reconnecting after a lost connection.
 
 #![expect(clippy::disallowed_methods, reason = "a load generator measures time")]
 
-mod cpu;
+pub(super) mod benchmark;
+pub(super) mod check;
+mod compactor;
 mod driver;
+mod events;
 mod flags;
+mod formats;
 mod keys;
+mod kubernetes;
 mod lease;
 mod login;
+mod method;
+mod metrics;
+mod mutex;
+mod mvcc;
 mod pace;
+mod pool;
 mod progress;
 mod put;
 mod range;
 mod report;
+mod requests;
+mod stm;
+mod suite;
+mod tally;
+mod timeline;
+mod token;
 mod txn;
+mod txn_mixed;
+mod usage;
 mod versus;
 mod watch;
+mod watch_get;
+mod watch_latency;
 mod wire;
 
 #[cfg(test)]
@@ -41,17 +62,19 @@ use std::{
     process::ExitCode,
 };
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Parser;
+use futures_util::future::LocalBoxFuture;
 
-use driver::Pool;
-use flags::{Load, Output, Shared};
+use flags::{Load, Shared};
+use formats::Results;
+use pool::Pool;
 use progress::Progress;
 use report::Report;
 
 use super::error::{CliError, Kind};
 
-/// Measure a server: throughput, latency, processor time
+/// Measure a server: throughput, latency, processor time, memory
 ///
 /// Works against Quorate and etcd. Latency is measured at the client. With --rate it counts from
 /// the scheduled time of a request, so that it includes pauses of the server.
@@ -71,10 +94,18 @@ enum OperationArgs {
     Range(range::RangeArgs),
     #[command(visible_alias = "txn-put")]
     Txn(txn::TxnArgs),
+    TxnMixed(txn_mixed::MixedArgs),
+    Stm(stm::StmArgs),
     Watch(watch::WatchArgs),
+    WatchGet(watch_get::WatchGetArgs),
+    WatchLatency(watch_latency::LatencyArgs),
     #[command(visible_alias = "lease-keepalive")]
     Lease(lease::LeaseArgs),
     Login(login::LoginArgs),
+    #[command(visible_alias = "k8s")]
+    Kubernetes(kubernetes::KubernetesArgs),
+    Mvcc(mvcc::MvccArgs),
+    Suite(suite::SuiteArgs),
 }
 
 impl Cli {
@@ -85,46 +116,49 @@ impl Cli {
     /// # Errors
     /// The flags are wrong, a connection fails or is lost, or every request has failed: exit code 1.
     pub fn run(self) -> Result<ExitCode, CliError> {
-        execute(&self).map_err(|error| CliError::caused(Kind::General, error))
+        execute(self).map_err(|error| CliError::caused(Kind::General, error))
     }
 }
 
-fn execute(cli: &Cli) -> anyhow::Result<ExitCode> {
+fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
+    flags::complete_password(&cli.shared.user, &mut cli.shared.password)?;
+    let shared = &cli.shared;
+    let is_suite = matches!(cli.operation, OperationArgs::Suite(_));
+    let report_path = shared.report.clone().or_else(|| is_suite.then(|| suite::REPORT_DEFAULT.into()));
+    if let Some(path) = &report_path {
+        formats::check_directory(path)?;
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
-    let (text, failure) = runtime.block_on(async {
-        if cli.shared.vs.is_empty() {
-            let load = cli.shared.load(&cli.shared.server_pid, cli.operation.total_default())?;
-            let report = cli.operation.round(&cli.shared.endpoints, load, "").await?;
-            let text = match cli.shared.output {
-                Output::Text => report.text(),
-                Output::Json => json(&report)?,
-            };
-            anyhow::Ok((text, verdict(&report)))
-        } else {
-            let comparison = versus::compare(cli).await?;
-            let text = match cli.shared.output {
-                Output::Text => comparison.text(),
-                Output::Json => json(&comparison)?,
-            };
-            Ok((text, comparison.reports().find_map(verdict)))
-        }
-    })?;
-    match io::stdout().write_all(text.as_bytes()) {
+    let results = runtime.block_on(measure(&cli))?;
+    match io::stdout().write_all(results.render(shared)?.as_bytes()) {
         // A closed standard output is no error.
         Err(e) if e.kind() == io::ErrorKind::BrokenPipe => {}
         written => written.context("cannot write the report")?,
     }
-    Ok(match failure {
-        None => ExitCode::SUCCESS,
-        Some(failure) => {
-            eprintln!("Error: {failure}");
-            ExitCode::FAILURE
-        }
-    })
+    if let Some(path) = &report_path {
+        results.write_html(path)?;
+    }
+    if let Results::Suite(suite::Suite { incomplete: Some(reason), .. }) = &results {
+        bail!("{reason}");
+    }
+    // Failed requests do not change the exit code of etcd's tool.
+    match results.reports().into_iter().find_map(|report| if shared.as_benchmark { report.lost.clone() } else { verdict(report) })
+    {
+        Some(failure) => bail!(failure),
+        None => Ok(ExitCode::SUCCESS),
+    }
 }
 
-fn json(report: &impl serde::Serialize) -> anyhow::Result<String> {
-    Ok(serde_json::to_string(report).context("cannot encode the report")? + "\n")
+async fn measure(cli: &Cli) -> anyhow::Result<Results> {
+    let Cli { shared, operation } = cli;
+    let load = || shared.load(&shared.server_pid, operation.total_default());
+    let report = match operation {
+        OperationArgs::Suite(args) => return Ok(Results::Suite(Box::pin(args.run(shared)).await?)),
+        _ if !shared.vs.is_empty() => return Ok(Results::Comparison(Box::new(versus::compare(cli).await?))),
+        OperationArgs::Mvcc(args) => args.run(&load()?).await?,
+        _ => operation.round(&shared.endpoints, load()?, "").await?,
+    };
+    Ok(Results::Single(versus::Side::new(vec![report])))
 }
 
 /// The reason why a run with a report is a failure all the same.
@@ -140,26 +174,36 @@ impl OperationArgs {
     /// Number of requests if the flags set no end.
     fn total_default(&self) -> u64 {
         match self {
-            OperationArgs::Watch(_) => watch::PUTS_DEFAULT,
+            OperationArgs::Watch(_) | OperationArgs::WatchLatency(_) => watch::PUTS_DEFAULT,
+            OperationArgs::Mvcc(_) => mvcc::PUTS_DEFAULT,
             _ => flags::TOTAL_DEFAULT,
         }
     }
 
     /// Connects and runs the operation once. `title` is shown with the progress bar.
     async fn round(&self, endpoints: &[wire::Endpoint], mut load: Load, title: &str) -> anyhow::Result<Report> {
-        if let OperationArgs::Watch(args) = self {
-            args.adjust(&mut load)?;
+        match self {
+            OperationArgs::Watch(args) => args.adjust(&mut load)?,
+            OperationArgs::WatchLatency(args) => args.adjust(&mut load)?,
+            _ => {}
         }
         load.progress = Progress::on_terminal(title, &load.pace);
-        let pool = Pool::connect(endpoints, &load).await?;
-        match self {
-            OperationArgs::Put(args) => args.run(&pool, &load).await,
-            OperationArgs::Load(args) => args.run(&pool, &load).await,
-            OperationArgs::Range(args) => args.run(&pool, &load).await,
-            OperationArgs::Txn(args) => args.run(&pool, &load).await,
-            OperationArgs::Watch(args) => args.run(&pool, &load).await,
-            OperationArgs::Lease(args) => args.run(&pool, &load).await,
-            OperationArgs::Login(args) => args.run(&pool, &load).await,
-        }
+        let (pool, load) = (&Box::pin(Pool::connect(endpoints, &load)).await?, &load);
+        let run: LocalBoxFuture<'_, _> = match self {
+            OperationArgs::Put(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Load(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Range(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Txn(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::TxnMixed(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Stm(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Watch(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::WatchGet(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::WatchLatency(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Lease(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Kubernetes(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Login(_) => Box::pin(login::run(pool, load)),
+            OperationArgs::Mvcc(_) | OperationArgs::Suite(_) => bail!("this benchmark uses no endpoints: remove --vs"),
+        };
+        run.await
     }
 }

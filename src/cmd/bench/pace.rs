@@ -6,6 +6,7 @@
 //!   does. Its latency counts from then, even if all clients were busy and it was sent late.
 //!   Otherwise a pause of the server would hide all requests that were due during it (coordinated
 //!   omission).
+//! - **Limited**: a closed loop that stays below a rate, as in etcd's tools.
 //!
 //! The runtime's timers have a resolution of one millisecond, too coarse for thousands of requests
 //! per second. So idle clients wait for one kernel timer that they share. It is set for the
@@ -22,6 +23,8 @@ use std::{
 
 use tokio::io::unix::AsyncFd;
 
+use super::keys::fraction;
+
 /// Least time between two wake-ups. It limits the generator's cost at high rates, and is the
 /// longest delay that it causes.
 const WAKE_APART_MIN: Duration = Duration::from_micros(50);
@@ -35,6 +38,26 @@ pub struct Pace {
     pub duration: Option<Duration>,
     /// Requests per second of all clients together. `None` means closed loop.
     pub rate: Option<f64>,
+    pub arrivals: Arrivals,
+}
+
+/// How requests are spread over time, if there is a rate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Arrivals {
+    /// Open loop with equal intervals
+    #[default]
+    Even,
+    /// Open loop with random intervals, as from many independent clients
+    Poisson,
+    /// Closed loop that stays below the rate; latency counts from when a request is sent
+    Limited,
+}
+
+impl Pace {
+    /// Returns whether requests become due whatever the server does.
+    pub fn is_open_loop(&self) -> bool {
+        self.rate.is_some() && self.arrivals != Arrivals::Limited
+    }
 }
 
 /// Permission to send one request.
@@ -51,6 +74,8 @@ pub struct Schedule {
     pace: Pace,
     start: Instant,
     next: Cell<u64>,
+    /// With a rate: the time from the start until the next request is due.
+    next_due: Cell<Duration>,
     stopped: Cell<bool>,
     /// Clients whose ticket is in the future, earliest first. Tickets are issued in order of time.
     sleepers: RefCell<VecDeque<(Instant, Waker)>>,
@@ -68,6 +93,7 @@ impl Schedule {
             pace,
             start: Instant::now(),
             next: Cell::new(0),
+            next_due: Cell::default(),
             stopped: Cell::new(false),
             sleepers: RefCell::default(),
             timer: KernelTimer::new()?,
@@ -95,9 +121,12 @@ impl Schedule {
     /// Waits until the next request is due. `None` if all tickets are issued, the duration has
     /// passed or the run was stopped.
     pub async fn ticket(&self) -> Option<Ticket> {
-        let ticket = self.take(Instant::now())?;
+        let mut ticket = self.take(Instant::now())?;
         if self.pace.rate.is_some() && ticket.intended > Instant::now() {
             self.sleep_until(ticket.intended).await;
+            if !self.pace.is_open_loop() {
+                ticket.intended = Instant::now();
+            }
         }
         (!self.stopped.get()).then_some(ticket)
     }
@@ -105,7 +134,8 @@ impl Schedule {
     fn take(&self, now: Instant) -> Option<Ticket> {
         let step = self.next.get();
         let intended = match self.pace.rate {
-            Some(rate) => self.start + Duration::from_secs_f64(step as f64 / rate),
+            Some(_) if self.pace.is_open_loop() => self.start + self.next_due.get(),
+            Some(_) => now.max(self.start + self.next_due.get()),
             None => now,
         };
         let over = |at: Instant| self.pace.duration.is_some_and(|duration| at.duration_since(self.start) >= duration);
@@ -113,6 +143,14 @@ impl Schedule {
             return None;
         }
         self.next.set(step + 1);
+        if let Some(rate) = self.pace.rate {
+            let intervals = |count: f64| Duration::from_secs_f64(count / rate);
+            self.next_due.set(match self.pace.arrivals {
+                Arrivals::Even => intervals((step + 1) as f64),
+                Arrivals::Poisson => self.next_due.get() + intervals((1.0 - fraction(0, step)).ln().abs()),
+                Arrivals::Limited => intended.duration_since(self.start) + intervals(1.0),
+            });
+        }
         Some(Ticket { step, intended })
     }
 
@@ -121,7 +159,12 @@ impl Schedule {
         let (Some(rate), Some(duration), false) = (self.pace.rate, self.pace.duration, self.stopped.get()) else {
             return 0;
         };
-        let due = (duration.as_secs_f64() * rate).ceil() as u64;
+        let due_within = |time: Duration| (time.as_secs_f64() * rate).ceil() as u64;
+        let due = match self.pace.arrivals {
+            Arrivals::Even => due_within(duration),
+            Arrivals::Poisson => self.next.get() + due_within(duration.saturating_sub(self.next_due.get())),
+            Arrivals::Limited => 0,
+        };
         self.pace.total.map_or(due, |total| due.min(total)).saturating_sub(self.next.get())
     }
 
@@ -236,13 +279,33 @@ mod tests {
 
     #[tokio::test]
     async fn open_loop_counts_unsent_requests() {
-        let pace = Pace { duration: Some(Duration::from_millis(10)), rate: Some(1000.0), total: None };
+        let pace = Pace { duration: Some(Duration::from_millis(10)), rate: Some(1000.0), ..Pace::default() };
         let schedule = Schedule::start(pace).unwrap();
         for _ in 0..4 {
             assert!(schedule.take(after(&schedule, 9)).is_some());
         }
         assert_eq!(schedule.take(after(&schedule, 10)), None);
         assert_eq!(schedule.unsent(), 6);
+    }
+
+    #[tokio::test]
+    async fn poisson_intervals_are_exponential() {
+        let pace = Pace { total: Some(10_001), duration: None, rate: Some(1000.0), arrivals: Arrivals::Poisson };
+        let schedule = Schedule::start(pace).unwrap();
+        let times: Vec<_> = std::iter::from_fn(|| schedule.take(schedule.started())).map(|ticket| ticket.intended).collect();
+        assert!((after(&schedule, 9_700)..after(&schedule, 10_300)).contains(&times[10_000]));
+        // A share of 1/e is longer than the mean.
+        let long = times.windows(2).filter(|pair| pair[1] - pair[0] > Duration::from_millis(1)).count();
+        assert!((3500..3850).contains(&long), "{long}");
+    }
+
+    #[tokio::test]
+    async fn limited_loop_does_not_catch_up() {
+        let pace = Pace { total: Some(3), duration: None, rate: Some(1000.0), arrivals: Arrivals::Limited };
+        let schedule = Schedule::start(pace).unwrap();
+        for due in 50..53 {
+            assert_eq!(schedule.take(after(&schedule, 50)).unwrap().intended, after(&schedule, due));
+        }
     }
 
     #[tokio::test]

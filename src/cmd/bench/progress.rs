@@ -9,7 +9,7 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::{pace::Pace, report::Tally};
+use super::{pace::Pace, tally::Tally};
 
 /// Frequent enough for the eye, at negligible cost.
 const REDRAW: Duration = Duration::from_millis(200);

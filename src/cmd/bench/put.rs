@@ -1,15 +1,22 @@
 //! `put` and `load`: one put in each request, always with the same value.
 
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::PutRequest;
+use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, PutRequest, StatusRequest, StatusResponse};
 
 use super::{
-    driver::{Operation, Pool, measure},
+    compactor::CompactArgs,
+    driver::{Operation, measure},
     flags::{KeyArgs, Load, SizeArgs, check_sizes},
     keys::{KeySpace, Order, Template, random_value},
+    method,
     pace::Ticket,
+    pool::Pool,
     report::Report,
 };
+use crate::cmd::gotext::{format_duration, human_bytes};
 
 /// Put one key in each request
 #[derive(clap::Args, Clone, Debug)]
@@ -18,6 +25,11 @@ pub struct PutArgs {
     keys: KeyArgs,
     #[command(flatten)]
     sizes: SizeArgs,
+    #[command(flatten)]
+    compaction: CompactArgs,
+    /// Afterwards measure how long the first endpoint takes to hash its keys
+    #[arg(long)]
+    check_hashkv: bool,
 }
 
 /// Fill the store: put each of --total different keys once, in random order
@@ -37,8 +49,13 @@ pub struct Puts {
 impl PutArgs {
     pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
-        let space = self.keys.space(self.sizes.key_size)?;
-        measure("put", pool, load, Puts::new(space, self.keys.order(load.seed), &self.sizes, load.seed)).await
+        let space = self.keys.space(load, self.sizes.key_size)?;
+        let puts = Puts::new(space, self.keys.order(load.seed), &self.sizes, load.seed);
+        let mut report = self.compaction.during(pool, Box::pin(measure("put", pool, load, puts))).await?;
+        if self.check_hashkv && report.lost.is_none() {
+            report.hashkv = Some(HashCheck::measure(pool).await?);
+        }
+        Ok(report)
     }
 }
 
@@ -48,7 +65,7 @@ impl LoadArgs {
             anyhow::bail!("load puts a number of keys: give --total, not --duration alone");
         };
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
-        let space = KeySpace::new(total, self.sizes.key_size)?;
+        let space = load.key_space(total, self.sizes.key_size)?;
         measure("load", pool, load, Puts::new(space, Order::Shuffled { seed: load.seed }, &self.sizes, load.seed)).await
     }
 }
@@ -63,11 +80,40 @@ impl Puts {
 
 impl Operation for Puts {
     fn path(&self) -> &'static str {
-        "/etcdserverpb.KV/Put"
+        method::PUT
     }
 
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {
         let number = self.order.number(ticket.step, self.space);
         self.template.fill(|key| self.space.write(number, key))
+    }
+}
+
+/// The result of `--check-hashkv`.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+pub struct HashCheck {
+    hash: u32,
+    endpoint: String,
+    seconds: f64,
+    db_bytes: u64,
+}
+
+impl HashCheck {
+    async fn measure(pool: &Pool) -> anyhow::Result<HashCheck> {
+        let endpoint = pool.endpoints()[0].to_string();
+        let started = Instant::now();
+        let hashed: HashKvResponse =
+            pool.call(0, method::HASH_KV, &HashKvRequest::default()).await.context("cannot get the hash")?;
+        let seconds = started.elapsed().as_secs_f64();
+        let status: StatusResponse = pool.call(0, method::STATUS, &StatusRequest {}).await.context("cannot get the status")?;
+        Ok(HashCheck { hash: hashed.hash, endpoint, seconds, db_bytes: status.db_size as u64 })
+    }
+
+    pub fn text(&self) -> String {
+        let HashCheck { hash, endpoint, .. } = self;
+        let (took, size) = (format_duration(Duration::from_secs_f64(self.seconds)), human_bytes(self.db_bytes));
+        format!(
+            "HashKV Summary:\n\tHashKV: {hash}\n\tEndpoint: {endpoint}\n\tTime taken to get hashkv: {took}\n\tDB size: {size}\n"
+        )
     }
 }

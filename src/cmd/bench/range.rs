@@ -1,16 +1,21 @@
 //! `range`: reads one range repeatedly, or single keys of a key space.
 
+use anyhow::ensure;
 use bytes::Bytes;
 use clap::{ArgAction, ValueEnum};
 use quorate_proto::etcdserverpb::RangeRequest;
 
 use super::{
-    driver::{Operation, Pool, measure},
+    driver::{Operation, measure, measure_steps},
     flags::{KeyArgs, Load, check_sizes},
     keys::{KeySpace, Order, Template},
+    method,
     pace::Ticket,
+    pool::Pool,
     report::Report,
+    requests,
 };
+use crate::cmd::key::open_range;
 
 /// Get one range in each request, or without KEY one key of the key space
 #[derive(clap::Args, Clone, Debug)]
@@ -31,6 +36,15 @@ pub struct RangeArgs {
     /// Get keys without their values
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
     keys_only: bool,
+    /// Get all keys that begin with KEY
+    #[arg(long)]
+    prefix: bool,
+    /// Get the range in pages of 10000 keys, all at the same revision
+    #[arg(long)]
+    paginate: bool,
+    /// Get the range as a stream (etcd 3.7 and later)
+    #[arg(long)]
+    stream: bool,
     /// Size of each key of the key space in bytes
     #[arg(long, default_value_t = 8)]
     key_size: usize,
@@ -40,15 +54,25 @@ pub struct RangeArgs {
 
 /// Whether a read must see every write that was acknowledged before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Consistency {
+pub enum Consistency {
     /// Linearizable: a read sees all acknowledged writes
     L,
     /// Serializable: the member answers from its local data, which may be stale
     S,
 }
 
+impl Consistency {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::L => "linearizable",
+            Self::S => "serializable",
+        }
+    }
+}
+
 /// Reads one range, or single keys in some order.
 struct Ranges {
+    path: &'static str,
     keys: Option<(KeySpace, Order)>,
     template: Template,
 }
@@ -56,18 +80,38 @@ struct Ranges {
 impl RangeArgs {
     pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, 0)?;
-        let ranges = match &self.key {
-            Some(key) => Ranges { keys: None, template: Template::fixed(&self.request(key.clone().into_bytes().into())) },
-            None => Ranges {
-                keys: Some((self.keys.space(self.key_size)?, self.keys.order(load.seed))),
-                template: Template::new(self.key_size, |key| self.request(key)),
-            },
+        ensure!(!self.paginate || self.limit <= 0, "--paginate and --limit are mutually exclusive");
+        ensure!(!(self.keys_only && self.count_only), "`--keys-only` and `--count-only` cannot be set at the same time");
+        let path = if self.stream { method::RANGE_STREAM } else { method::RANGE };
+        let report = match &self.fixed_request() {
+            Some(request) if self.paginate && !self.stream => {
+                measure_steps("range", pool, load, &|client, _| {
+                    Box::pin(
+                        async move { requests::list(pool, client, request.clone(), requests::CACHE_PAGE_KEYS).await.map(drop) },
+                    )
+                })
+                .await?
+            }
+            Some(request) => {
+                measure("range", pool, load, Ranges { path, keys: None, template: Template::fixed(request) }).await?
+            }
+            None => {
+                ensure!(!load.as_benchmark && !self.paginate, "range needs a key or --prefix");
+                let keys = Some((self.keys.space(load, self.key_size)?, self.keys.order(load.seed)));
+                let template = Template::new(self.key_size, |key| self.request(key));
+                measure("range", pool, load, Ranges { path, keys, template }).await?
+            }
         };
-        let variant = match self.consistency {
-            Consistency::L => "linearizable",
-            Consistency::S => "serializable",
-        };
-        Ok(Report { variant: Some(variant), ..measure("range", pool, load, ranges).await? })
+        Ok(Report { variant: Some(self.consistency.name()), ..report })
+    }
+
+    /// Returns the request, if the arguments name one range.
+    fn fixed_request(&self) -> Option<RangeRequest> {
+        if self.prefix {
+            let (key, range_end) = open_range(self.key.clone().unwrap_or_default().into(), true, false);
+            return Some(RangeRequest { range_end, ..self.request(key) });
+        }
+        self.key.clone().map(|key| self.request(key.into()))
     }
 
     fn request(&self, key: Bytes) -> RangeRequest {
@@ -85,11 +129,11 @@ impl RangeArgs {
 
 impl Operation for Ranges {
     fn path(&self) -> &'static str {
-        "/etcdserverpb.KV/Range"
+        self.path
     }
 
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {
-        let Ranges { keys, template } = self;
+        let Ranges { keys, template, .. } = self;
         let Some((space, order)) = keys else { return template.whole() };
         let number = order.number(ticket.step, *space);
         template.fill(|key| space.write(number, key))

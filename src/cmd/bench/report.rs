@@ -1,109 +1,17 @@
-//! The result of a run: latencies in an HDR histogram (nanoseconds, three significant digits),
-//! errors by their text, and a report as text or as one JSON object.
+//! The result of a run, as text or as one JSON object.
 
 use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
-use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::{cpu::CpuTime, wire::Failure};
-
-/// Longest recorded latency. Longer ones count as this.
-const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;
-/// Limit of different error texts. Further ones are counted together.
-const ERROR_TEXTS_MAX: usize = 32;
-
-/// Counts responses during a run.
-pub struct Tally {
-    latencies: Histogram<u64>,
-    errors: BTreeMap<String, u64>,
-    lost: Option<Failure>,
-}
-
-impl Default for Tally {
-    fn default() -> Self {
-        let latencies = Histogram::new_with_bounds(1, LATENCY_NANOS_MAX, 3).expect("the bounds are constants that fit");
-        Tally { latencies, errors: BTreeMap::new(), lost: None }
-    }
-}
-
-impl Tally {
-    /// Counts one request: its latency if it succeeded, or else its error. Failed requests have no
-    /// latency, because a server that refuses everything immediately would look fast.
-    pub fn add(&mut self, latency: Duration, outcome: Result<(), Failure>) {
-        match outcome {
-            Ok(()) => {
-                let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-                self.latencies.saturating_record(nanos.max(1));
-            }
-            Err(failure) => self.add_error(failure),
-        }
-    }
-
-    /// Counts one failure.
-    pub fn add_error(&mut self, failure: Failure) {
-        self.add_errors(failure, 1);
-    }
-
-    /// Counts the same failure `count` times.
-    pub fn add_errors(&mut self, failure: Failure, count: u64) {
-        if count == 0 {
-            return;
-        }
-        let text = failure.to_string();
-        if self.lost.is_none() && matches!(failure, Failure::Lost { .. }) {
-            self.lost = Some(failure);
-        }
-        let has_capacity = self.errors.len() < ERROR_TEXTS_MAX || self.errors.contains_key(&text);
-        *self.errors.entry(if has_capacity { text } else { "other errors".to_owned() }).or_default() += count;
-    }
-
-    /// Number of successful requests.
-    pub fn succeeded(&self) -> u64 {
-        self.latencies.len()
-    }
-
-    /// Number of failed requests.
-    pub fn failed(&self) -> u64 {
-        self.errors.values().sum()
-    }
-
-    /// The first lost connection.
-    pub fn lost(&self) -> Option<&Failure> {
-        self.lost.as_ref()
-    }
-
-    /// Error texts with their counts.
-    pub fn errors(&self) -> &BTreeMap<String, u64> {
-        &self.errors
-    }
-
-    /// The results of a run that took `elapsed`.
-    pub fn figures(&self, elapsed: Duration) -> Figures {
-        let seconds = elapsed.as_secs_f64();
-        let per_second = if seconds > 0.0 { self.succeeded() as f64 / seconds } else { 0.0 };
-        Figures {
-            requests: self.succeeded() + self.failed(),
-            errors: self.failed(),
-            seconds: rounded(seconds, 6),
-            requests_per_second: rounded(per_second, 1),
-            latency_us: self.latency_us(),
-        }
-    }
-
-    /// The distribution of the latencies. All values are zero if there are none.
-    pub fn latency_us(&self) -> LatencyUs {
-        let at = |quantile| rounded(self.latencies.value_at_quantile(quantile) as f64 / 1e3, 1);
-        LatencyUs {
-            p50: at(0.5),
-            p90: at(0.9),
-            p99: at(0.99),
-            p999: at(0.999),
-            max: rounded(self.latencies.max() as f64 / 1e3, 1),
-            mean: rounded(self.latencies.mean() / 1e3, 1),
-        }
-    }
-}
+use super::{
+    driver::Run,
+    flags::Load,
+    pool::Pool,
+    put::HashCheck,
+    tally::{Detail, Tally},
+    usage::Usage,
+};
 
 /// Rounds to `digits` decimals.
 pub fn rounded(x: f64, digits: i32) -> f64 {
@@ -134,6 +42,22 @@ pub struct Figures {
     pub latency_us: LatencyUs,
 }
 
+/// The results of one phase of a run, or of one kind of request in a mix.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Part {
+    pub name: &'static str,
+    #[serde(flatten)]
+    pub figures: Figures,
+    #[serde(skip)]
+    pub detail: Detail,
+}
+
+impl Part {
+    pub fn new(name: &'static str, tally: &Tally, elapsed: Duration) -> Part {
+        Part { name, figures: tally.figures(elapsed), detail: tally.detail(elapsed) }
+    }
+}
+
 /// The report of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Report {
@@ -144,7 +68,7 @@ pub struct Report {
     pub endpoints: Vec<String>,
     pub clients: usize,
     pub connections: usize,
-    /// The requested rate in requests per second. `None` in a closed loop.
+    /// The requested rate in requests per second.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
     #[serde(flatten)]
@@ -159,12 +83,21 @@ pub struct Report {
     pub generator_cpu_us_per_request: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_cpu_us_per_request: Option<f64>,
-    /// Watch: the creation of the watchers.
+    /// Resident memory of all server processes at the end of the run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub creation: Option<Figures>,
-    /// Watch: the puts that caused the events.
+    pub server_memory_bytes: Option<u64>,
+    /// Why the server's processor time and memory are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub puts: Option<Figures>,
+    pub server_not_measured: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<Part>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hashkv: Option<HashCheck>,
+    /// The figures count watch events instead of requests.
+    #[serde(skip)]
+    pub counts_events: bool,
+    #[serde(skip)]
+    pub detail: Detail,
     pub error_distribution: BTreeMap<String, u64>,
     /// The user has interrupted the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -175,12 +108,43 @@ pub struct Report {
 }
 
 impl Report {
-    /// Sets the processor time per request.
-    pub fn set_cpu(&mut self, used: CpuTime) {
-        let per_request = |time: Duration| rounded(time.as_secs_f64() * 1e6 / self.figures.requests.max(1) as f64, 2);
-        let (generator, server) = (per_request(used.generator), used.server.map(per_request));
-        self.generator_cpu_us_per_request = generator;
-        self.server_cpu_us_per_request = server;
+    /// Creates the report of the operation `name`.
+    pub fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: Usage) -> Report {
+        let mut report = Report {
+            operation: name.to_owned(),
+            endpoints: pool.endpoints().iter().map(ToString::to_string).collect(),
+            clients: load.clients,
+            connections: load.connections,
+            rate: load.pace.rate,
+            figures: run.tally.figures(run.elapsed),
+            detail: run.tally.detail(run.elapsed),
+            unsent: load.pace.is_open_loop().then_some(run.unsent),
+            interrupted: run.interrupted,
+            sent_late_us: run.sent_late.as_ref().map(Tally::latency_us),
+            ..Report::default()
+        };
+        report.set_usage(used);
+        report.add_errors(&run.tally);
+        report
+    }
+
+    /// Creates a report of watch events. The puts that caused them are its part.
+    pub fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: Usage) -> Report {
+        let run = Run { tally: events.tally, elapsed: events.elapsed, ..puts };
+        let mut report = Report { counts_events: true, ..Report::new(name, pool, load, &run, used) };
+        report.parts.push(Part::new("Puts", &puts.tally, puts.elapsed));
+        report.add_errors(&puts.tally);
+        report
+    }
+
+    /// Sets the processor time per request, and the memory.
+    pub fn set_usage(&mut self, used: Usage) {
+        let requests = self.figures.requests.max(1) as f64;
+        let per_request = |time: Duration| rounded(time.as_secs_f64() * 1e6 / requests, 2);
+        self.generator_cpu_us_per_request = per_request(used.generator);
+        self.server_cpu_us_per_request = used.server.map(|server| per_request(server.cpu));
+        self.server_memory_bytes = used.server.map(|server| server.memory_bytes);
+        self.server_not_measured = used.not_measured;
     }
 
     /// Adds the errors of `tally`, and the first lost connection.
@@ -206,12 +170,18 @@ impl Report {
         }
     }
 
-    /// The report as text.
-    pub fn text(&self) -> String {
-        let pace = match self.rate {
+    /// Describes when requests were sent.
+    pub fn pace(&self) -> String {
+        match self.rate {
+            Some(rate) if self.unsent.is_none() => format!("closed loop up to {rate} requests/s"),
             Some(rate) => format!("open loop at {rate} requests/s"),
             None => "closed loop".to_owned(),
-        };
+        }
+    }
+
+    /// The report as text.
+    pub fn text(&self) -> String {
+        let pace = self.pace();
         let mut out = format!(
             "{} on {}: clients {}, connections {}, {pace}\n",
             self.title(),
@@ -219,12 +189,17 @@ impl Report {
             self.clients,
             self.connections,
         );
-        for (title, figures) in [("Watcher creation", self.creation), ("Puts", self.puts)] {
-            if let Some(figures) = figures {
-                figures.write(title, "requests", &mut out);
-            }
+        if !self.parts.is_empty() {
+            out += &format!(
+                "\n{:<20}{:>10}{:>8}{:>12}{:>12}{:>12}\n",
+                "Parts:", "total", "failed", "per second", "p50 (µs)", "p99 (µs)"
+            );
         }
-        let (title, unit) = if self.creation.is_some() { ("Events", "events") } else { ("Summary", "requests") };
+        for Part { name, figures, .. } in &self.parts {
+            let Figures { requests, errors, requests_per_second: rate, latency_us: LatencyUs { p50, p99, .. }, .. } = figures;
+            out += &format!("  {name:<18}{requests:>10}{errors:>8}{rate:>12.1}{p50:>12.1}{p99:>12.1}\n");
+        }
+        let (title, unit) = if self.counts_events { ("Events", "events") } else { ("Summary", "requests") };
         self.figures.write(title, unit, &mut out);
         if self.interrupted {
             line(&mut out, "Interrupted", "the run was ended early");
@@ -239,6 +214,15 @@ impl Report {
         line(&mut out, "Generator CPU", &format!("{:.2} µs/{unit}", self.generator_cpu_us_per_request));
         if let Some(server) = self.server_cpu_us_per_request {
             line(&mut out, "Server CPU", &format!("{server:.2} µs/{unit}"));
+        }
+        if let Some(bytes) = self.server_memory_bytes {
+            line(&mut out, "Server memory", &format!("{:.1} MB", bytes as f64 / 1e6));
+        }
+        if let Some(reason) = &self.server_not_measured {
+            line(&mut out, "Server CPU", &format!("not measured: {reason}"));
+        }
+        if let Some(hashkv) = &self.hashkv {
+            out += &format!("\n{}", hashkv.text());
         }
         if !self.error_distribution.is_empty() {
             out.push_str("\nErrors:\n");
@@ -275,6 +259,7 @@ fn line(out: &mut String, name: &str, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cmd::bench::{tally::ERROR_TEXTS_MAX, wire::Failure};
 
     fn status(message: &str) -> Failure {
         Failure::Status { code: 14, message: message.to_owned() }
@@ -300,7 +285,7 @@ mod tests {
             figures: tally().figures(Duration::from_secs(2)),
             ..Report::default()
         };
-        report.set_cpu(CpuTime { generator: Duration::from_millis(1003), server: None });
+        report.set_usage(Usage { generator: Duration::from_millis(1003), ..Usage::default() });
         report.add_errors(&tally());
         report
     }

@@ -318,9 +318,15 @@ async fn every_watcher_gets_the_events_of_its_key() {
     let report = bench(server.serve().await, words).await.unwrap();
     // 15 watchers share four keys in turn: 4, 4, 4 and 3 watchers. Each key gets ten puts.
     assert_eq!((report.figures.requests, report.figures.errors), (150, 0));
-    assert_eq!(report.creation.unwrap().requests, 15);
-    assert_eq!(report.puts.unwrap().requests, 40);
+    assert_eq!(report.parts[0].figures.requests, 15);
+    assert_eq!(report.parts[1].figures.requests, 40);
     assert!(report.figures.latency_us.p50 > 0.0);
+}
+
+#[tokio::test]
+async fn unreadable_metrics_are_noted_in_the_report() {
+    let text = bench(Fake::new().serve().await, "put --total=1").await.unwrap().text();
+    assert!(text.contains("not measured: cannot read http://127.0.0.1:"), "{text}");
 }
 
 #[tokio::test]
@@ -363,6 +369,7 @@ async fn lost_connection_fails_the_run() {
     tokio::spawn(async move {
         let (socket, _) = listener.accept().await.unwrap();
         let puts = fake.clone();
+        drop(listener);
         let service = service_fn(move |request| fake.clone().route(request));
         let connection = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(socket), service);
         let enough = async {
@@ -386,7 +393,7 @@ async fn out_of_range_numbers_name_their_flag() {
         ("put --clients=0", "--clients 0 must lie between 1 and 1000000"),
         ("put --total=0", "--total must be above zero"),
         ("put --rate=-1", "--rate -1 must be 0 or lie between 0.001 and 1000000000"),
-        ("put --timeout=0s", "--timeout, --dial-timeout and --duration must be above zero"),
+        ("put --timeout=0s", "--timeout and --duration must be above zero"),
         ("txn --txn-ops=2", "--txn-ops 2 must lie between 1 and --key-space-size 1"),
         ("put --key-size=100000000", "--key-size and --val-size must not be above 67108864"),
         ("load --duration=1s", "load puts a number of keys: give --total, not --duration alone"),

@@ -2,14 +2,17 @@
 
 use anyhow::bail;
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::etcdserverpb::TxnRequest;
 
 use super::{
-    driver::{Operation, Pool, measure},
+    driver::{Operation, measure},
     flags::{KeyArgs, Load, SizeArgs, check_sizes},
     keys::{KeySpace, Order, Template, random_value},
+    method,
     pace::Ticket,
+    pool::Pool,
     report::Report,
+    requests,
 };
 
 /// Upper limit of operations. Servers allow 128 by default, and more if configured.
@@ -37,7 +40,7 @@ struct Txns {
 impl TxnArgs {
     pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
-        let space = self.keys.space(self.sizes.key_size)?;
+        let space = self.keys.space(load, self.sizes.key_size)?;
         // A transaction must not put the same key twice.
         if self.txn_ops == 0 || self.txn_ops > space.keys() {
             bail!("--txn-ops {} must lie between 1 and --key-space-size {}", self.txn_ops, space.keys());
@@ -46,20 +49,18 @@ impl TxnArgs {
             bail!("--txn-ops {} must not be above {TXN_OPS_MAX}", self.txn_ops);
         }
         let value = random_value(self.sizes.val_size, load.seed);
-        let put = |key: Bytes| RequestOp {
-            request: Some(Request::RequestPut(PutRequest { key, value: value.clone(), ..PutRequest::default() })),
-        };
         let template = Template::new(self.sizes.key_size, |key| TxnRequest {
-            success: (0..self.txn_ops).map(|_| put(key.clone())).collect(),
+            success: (0..self.txn_ops).map(|_| requests::put(key.clone(), value.clone(), 0)).collect(),
             ..TxnRequest::default()
         });
-        measure("txn", pool, load, Txns { space, order: self.keys.order(load.seed), ops: self.txn_ops, template }).await
+        let order = if load.as_benchmark { Order::Sequential } else { self.keys.order(load.seed) };
+        measure("txn", pool, load, Txns { space, order, ops: self.txn_ops, template }).await
     }
 }
 
 impl Operation for Txns {
     fn path(&self) -> &'static str {
-        "/etcdserverpb.KV/Txn"
+        method::TXN
     }
 
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {

@@ -44,6 +44,7 @@ pub struct Medians {
     pub p99_us: f64,
     pub max_us: f64,
     pub server_cpu_us_per_request: Option<f64>,
+    pub server_memory_mb: Option<f64>,
     pub generator_cpu_us_per_request: f64,
     pub errors: u64,
 }
@@ -55,6 +56,7 @@ pub struct Ratios {
     pub p50: Option<f64>,
     pub p99: Option<f64>,
     pub server_cpu: Option<f64>,
+    pub server_memory: Option<f64>,
 }
 
 /// Runs the rounds. After an interrupt, the complete rounds are compared.
@@ -63,10 +65,11 @@ pub struct Ratios {
 /// A failed round, or an interrupt before both sides had a complete round.
 pub async fn compare(cli: &Cli) -> anyhow::Result<Comparison> {
     let shared = &cli.shared;
+    let others = shared.vs_endpoints()?;
     let (mut a, mut b) = (Vec::new(), Vec::new());
     'rounds: for round in 0..shared.rounds {
         for (name, endpoints, pids, runs) in
-            [("A", &shared.endpoints, &shared.server_pid, &mut a), ("B", &shared.vs, &shared.vs_pid, &mut b)]
+            [("A", &shared.endpoints, &shared.server_pid, &mut a), ("B", &others, &shared.vs_pid, &mut b)]
         {
             if round > 0 || name == "B" {
                 tokio::select! {
@@ -100,6 +103,7 @@ impl Comparison {
             requests_per_second: ratio(a.median.requests_per_second, b.median.requests_per_second),
             p50: ratio(a.median.p50_us, b.median.p50_us),
             p99: ratio(a.median.p99_us, b.median.p99_us),
+            server_memory: a.median.server_memory_mb.zip(b.median.server_memory_mb).and_then(|(a, b)| ratio(a, b)),
             server_cpu: a.median.server_cpu_us_per_request.zip(b.median.server_cpu_us_per_request).and_then(|(a, b)| ratio(a, b)),
         };
         Comparison {
@@ -110,11 +114,6 @@ impl Comparison {
             b,
             ratio,
         }
-    }
-
-    /// All rounds of both sides.
-    pub fn reports(&self) -> impl Iterator<Item = &Report> {
-        self.a.runs.iter().chain(&self.b.runs)
     }
 
     /// The comparison as text.
@@ -133,6 +132,7 @@ impl Comparison {
             ("Latency p99 (µs)", Some(a.p99_us), Some(b.p99_us), ratio.p99),
             ("Latency max (µs)", Some(a.max_us), Some(b.max_us), None),
             ("Server CPU (µs/req)", a.server_cpu_us_per_request, b.server_cpu_us_per_request, ratio.server_cpu),
+            ("Server memory (MB)", a.server_memory_mb, b.server_memory_mb, ratio.server_memory),
             ("Generator CPU (µs/req)", Some(a.generator_cpu_us_per_request), Some(b.generator_cpu_us_per_request), None),
             ("Errors", Some(a.errors as f64), Some(b.errors as f64), None),
         ] {
@@ -144,7 +144,7 @@ impl Comparison {
 }
 
 impl Side {
-    fn new(runs: Vec<Report>) -> Side {
+    pub fn new(runs: Vec<Report>) -> Side {
         let of = |figure: fn(&Report) -> f64| median(runs.iter().map(figure).collect()).unwrap_or_default();
         let median = Medians {
             requests_per_second: of(|run| run.figures.requests_per_second),
@@ -152,15 +152,16 @@ impl Side {
             p99_us: of(|run| run.figures.latency_us.p99),
             max_us: of(|run| run.figures.latency_us.max),
             server_cpu_us_per_request: median(runs.iter().filter_map(|run| run.server_cpu_us_per_request).collect()),
+            server_memory_mb: median(runs.iter().filter_map(|run| Some(run.server_memory_bytes? as f64 / 1e6)).collect()),
             generator_cpu_us_per_request: of(|run| run.generator_cpu_us_per_request),
-            errors: runs.iter().map(|run| run.figures.errors).sum(),
+            errors: runs.iter().flat_map(|run| run.error_distribution.values()).sum(),
         };
         Side { endpoints: runs.first().map(|run| run.endpoints.clone()).unwrap_or_default(), median, runs }
     }
 }
 
 /// The middle value, or the mean of the two in the middle.
-fn median(mut figures: Vec<f64>) -> Option<f64> {
+pub fn median(mut figures: Vec<f64>) -> Option<f64> {
     figures.sort_by(f64::total_cmp);
     let middle = figures.len() / 2;
     match figures.len() {

@@ -9,6 +9,7 @@
 
 use std::{
     cell::{Cell, RefCell},
+    collections::HashMap,
     pin::pin,
     time::{Duration, Instant},
 };
@@ -23,12 +24,15 @@ use prost::{
 use quorate_proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion};
 
 use super::{
-    cpu::Meter,
-    driver::{Operation, Pool, Run, drive},
+    driver::{Operation, Run, drive},
     flags::{Load, check, check_rate, check_sizes},
-    keys::{KeySpace, Template, random_value},
+    keys::{KeySpace, Order, Template, random_value},
+    method,
     pace::Ticket,
-    report::{Report, Tally},
+    pool::Pool,
+    report::{Part, Report},
+    tally::Tally,
+    usage::Meter,
     wire::{Failure, Incoming, Outgoing, frame},
 };
 
@@ -44,9 +48,15 @@ pub struct WatchArgs {
     /// Watchers on each stream
     #[arg(long, visible_alias = "watch-per-stream", default_value_t = 100)]
     watchers_per_stream: usize,
-    /// Number of distinct keys to watch
+    /// Number of keys to watch
     #[arg(long, visible_alias = "watched-key-total", default_value_t = 1)]
-    watched_keys: u64,
+    watched_keys: usize,
+    /// Draw the watched keys from this many keys; by default they all differ (1 under the name benchmark)
+    #[arg(long)]
+    key_space_size: Option<u64>,
+    /// Draw the watched keys in sequence, not at random
+    #[arg(long)]
+    sequential_keys: bool,
     /// Number of puts to the watched keys; an alternative to --total or --duration
     #[arg(long, visible_alias = "put-total")]
     puts: Option<u64>,
@@ -61,8 +71,9 @@ pub struct WatchArgs {
     val_size: usize,
 }
 
-const STREAMS_MAX: usize = 1_000_000;
-const WATCHERS_PER_STREAM_MAX: usize = 1_000_000;
+const WATCHED_KEYS_MAX: usize = 100_000_000;
+pub const STREAMS_MAX: usize = 1_000_000;
+pub const WATCHERS_PER_STREAM_MAX: usize = 1_000_000;
 /// Number of puts if the flags do not set it.
 pub const PUTS_DEFAULT: u64 = 1000;
 /// How often the run checks, at its end, whether the last events have arrived.
@@ -81,7 +92,7 @@ impl WatchArgs {
 
     pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, self.val_size)?;
-        let space = KeySpace::new(self.watched_keys, self.key_size)?;
+        let watched = &self.watched(load)?;
         check("--streams", self.streams, STREAMS_MAX)?;
         check("--watchers-per-stream", self.watchers_per_stream, WATCHERS_PER_STREAM_MAX)?;
         if self.val_size < STAMP_BYTES {
@@ -91,38 +102,30 @@ impl WatchArgs {
         let begun = Instant::now();
         let mut streams = Vec::with_capacity(self.streams);
         for n in 0..self.streams {
-            let (outgoing, incoming) = pool.caller(n, "/etcdserverpb.Watch/Watch", load).open().await?;
+            let (outgoing, incoming) = pool.caller(n, method::WATCH).open().await?;
             streams.push(Stream { outgoing, incoming });
         }
         let mut creating: FuturesUnordered<_> =
-            streams.iter_mut().enumerate().map(|(n, stream)| self.create(n, stream, space, load, &creation)).collect();
+            streams.iter_mut().enumerate().map(|(n, stream)| self.create(n, stream, watched, load, &creation)).collect();
         while let Some(created) = creating.next().await {
             created.context("cannot create the watchers")?;
         }
         drop(creating);
-        let creation = creation.into_inner().figures(begun.elapsed());
+        let creation = Part::new("Watcher creation", &creation.into_inner(), begun.elapsed());
 
-        let meter = Meter::start(&load.server_pids)?;
-        let (puts, events) = self.put_and_count(pool, load, space, &mut streams).await?;
-        let used = meter.used()?;
-        let mut report = Report {
-            operation: "watch".to_owned(),
-            endpoints: pool.endpoints(),
-            clients: load.clients,
-            connections: load.connections,
-            rate: load.pace.rate,
-            figures: events.tally.figures(events.elapsed),
-            unsent: load.pace.rate.map(|_| puts.unsent),
-            interrupted: puts.interrupted,
-            sent_late_us: puts.sent_late.as_ref().map(Tally::latency_us),
-            creation: Some(creation),
-            puts: Some(puts.tally.figures(puts.elapsed)),
-            ..Report::default()
-        };
-        report.set_cpu(used);
-        report.add_errors(&puts.tally);
-        report.add_errors(&events.tally);
+        let meter = Meter::start(pool, load).await?;
+        let (puts, events) = self.put_and_count(pool, load, watched, &mut streams).await?;
+        let mut report = Report::of_events("watch", pool, load, puts, events, meter.used().await?);
+        report.parts.insert(0, creation);
         Ok(report)
+    }
+
+    fn watched(&self, load: &Load) -> anyhow::Result<Watched> {
+        check("--watched-keys", self.watched_keys, WATCHED_KEYS_MAX)?;
+        let size = self.key_space_size.or(load.as_benchmark.then_some(1));
+        let space = load.key_space(size.unwrap_or(self.watched_keys as u64), self.key_size)?;
+        let mut order = if self.sequential_keys || size.is_none() { Order::Sequential } else { Order::random(load.seed) };
+        Ok(Watched { space, numbers: (0..self.watched_keys as u64).map(|step| order.number(step, space)).collect() })
     }
 
     /// Creates the watchers of stream number `n`, one after another.
@@ -130,13 +133,13 @@ impl WatchArgs {
         &self,
         n: usize,
         stream: &mut Stream,
-        space: KeySpace,
+        watched: &Watched,
         load: &Load,
         tally: &RefCell<Tally>,
     ) -> Result<(), Failure> {
         for watcher in 0..self.watchers_per_stream {
-            let number = (n * self.watchers_per_stream + watcher) as u64 % space.keys();
-            let create = WatchCreateRequest { key: space.key(number), ..WatchCreateRequest::default() };
+            let number = watched.number(n * self.watchers_per_stream + watcher);
+            let create = WatchCreateRequest { key: watched.space.key(number), ..WatchCreateRequest::default() };
             let begun = Instant::now();
             stream.outgoing.send(frame(&WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }))?;
             let mut created = false;
@@ -151,7 +154,7 @@ impl WatchArgs {
                 received.map_err(|_| Failure::Timeout(load.timeout))??;
                 seen?;
             }
-            tally.borrow_mut().add(begun.elapsed(), Ok(()));
+            tally.borrow_mut().add_since(begun, Ok(()));
         }
         Ok(())
     }
@@ -162,11 +165,11 @@ impl WatchArgs {
         &self,
         pool: &Pool,
         load: &Load,
-        space: KeySpace,
+        watched: &Watched,
         streams: &mut [Stream],
-    ) -> anyhow::Result<(Run, Events)> {
+    ) -> anyhow::Result<(Run, Run)> {
         let base = Instant::now();
-        let puts = RefCell::new(WatchedPuts::new(self, space, load, base));
+        let puts = RefCell::new(WatchedPuts::new(self, watched, load, base));
         let tally = RefCell::new(Tally::default());
         let last_event = Cell::new(base);
         let mut counting: FuturesUnordered<_> =
@@ -199,14 +202,21 @@ impl WatchArgs {
         let mut tally = tally.into_inner();
         let missing = puts.borrow().expected.saturating_sub(tally.succeeded());
         tally.add_errors(Failure::Missing, missing);
-        Ok((run, Events { tally, elapsed: last_event.get().duration_since(base) }))
+        Ok((run, Run { tally, elapsed: last_event.get().duration_since(base), ..Run::default() }))
     }
 }
 
-/// The events of a run, and the time from its start to the last event.
-struct Events {
-    tally: Tally,
-    elapsed: Duration,
+/// The watched keys. A key may occur several times.
+struct Watched {
+    space: KeySpace,
+    numbers: Vec<u64>,
+}
+
+impl Watched {
+    /// Returns the number of the key for watcher or put `n`.
+    fn number(&self, n: usize) -> u64 {
+        self.numbers[n % self.numbers.len()]
+    }
 }
 
 /// One watch stream. The sending half must be kept: when a client closes it, the server ends the
@@ -226,7 +236,7 @@ impl Stream {
                 let since_base = now.duration_since(base);
                 let mut tally = tally.borrow_mut();
                 let kind = scan(message, |stamp| {
-                    tally.add(since_base.saturating_sub(Duration::from_nanos(stamp)), Ok(()));
+                    tally.add_at(now, since_base.saturating_sub(Duration::from_nanos(stamp)), Ok(()));
                     last_event.set(now);
                 });
                 match kind {
@@ -311,9 +321,10 @@ fn fields<'a>(mut message: &'a [u8], mut each: impl FnMut(u32, Field<'a>) -> Res
 }
 
 /// Puts to the watched keys in turn, with the due time in each value.
-struct WatchedPuts {
-    space: KeySpace,
-    watchers: u64,
+struct WatchedPuts<'a> {
+    watched: &'a Watched,
+    /// Number of watchers by the number of their key.
+    watchers: HashMap<u64, u64>,
     base: Instant,
     template: Template,
     stamp_at: usize,
@@ -323,15 +334,20 @@ struct WatchedPuts {
     expected: u64,
 }
 
-impl WatchedPuts {
-    fn new(args: &WatchArgs, space: KeySpace, load: &Load, base: Instant) -> WatchedPuts {
+impl<'a> WatchedPuts<'a> {
+    fn new(args: &WatchArgs, watched: &'a Watched, load: &Load, base: Instant) -> Self {
+        let space = watched.space;
+        let mut watchers = HashMap::new();
+        for watcher in 0..args.streams * args.watchers_per_stream {
+            *watchers.entry(watched.number(watcher)).or_default() += 1;
+        }
         let value = random_value(args.val_size, load.seed);
         let put = |key, value| PutRequest { key, value, ..PutRequest::default() };
         let template = Template::new(args.key_size, |key| put(key, value.clone()));
         let stamps = Template::new(STAMP_BYTES, |stamp| put(space.key(0), [&stamp[..], &value[STAMP_BYTES..]].concat().into()));
         WatchedPuts {
-            space,
-            watchers: (args.streams * args.watchers_per_stream) as u64,
+            watched,
+            watchers,
             base,
             template,
             stamp_at: stamps.first_slot(),
@@ -339,22 +355,17 @@ impl WatchedPuts {
             expected: 0,
         }
     }
-
-    /// Number of watchers of a key. The watchers are assigned to the keys in turn.
-    fn watchers_of(&self, number: u64) -> u64 {
-        self.watchers / self.space.keys() + u64::from(number < self.watchers % self.space.keys())
-    }
 }
 
-impl Operation for WatchedPuts {
+impl Operation for WatchedPuts<'_> {
     fn path(&self) -> &'static str {
-        "/etcdserverpb.KV/Put"
+        method::PUT
     }
 
     fn message(&mut self, client: usize, ticket: &Ticket) -> Bytes {
-        let number = ticket.step % self.space.keys();
+        let number = self.watched.number(ticket.step as usize);
         self.in_flight[client] = number;
-        let mut message = self.template.copy(|key| self.space.write(number, key));
+        let mut message = self.template.copy(|key| self.watched.space.write(number, key));
         let stamp = ticket.intended.saturating_duration_since(self.base).as_nanos() as u64;
         message[self.stamp_at..self.stamp_at + STAMP_BYTES].copy_from_slice(&stamp.to_be_bytes());
         message.freeze()
@@ -362,7 +373,7 @@ impl Operation for WatchedPuts {
 
     fn finished(&mut self, client: usize, succeeded: bool) {
         if succeeded {
-            self.expected += self.watchers_of(self.in_flight[client]);
+            self.expected += self.watchers.get(&self.in_flight[client]).unwrap_or(&0);
         }
     }
 }

@@ -10,13 +10,14 @@
 //!   runtime is sent with one system call, because [`NoVectoredWrites`] hides vectored writes, for
 //!   which `h2` would flush each message.
 //!
-//! Not supported: compression, metadata, retries. After a lost connection its clients stop.
+//! Not supported: compression and retries. After a lost connection its clients stop.
 
 use std::{
     fmt,
     future::{Future, poll_fn},
     io,
     pin::{Pin, pin},
+    rc::Rc,
     str::FromStr,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -28,18 +29,21 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::{RecvStream, SendStream, client::SendRequest};
 use http::{HeaderMap, Request, header};
 use prost::Message;
+use quorate_proto::etcdserverpb::AuthenticateResponse;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::{Instant, Sleep},
 };
 
+use super::{method, token::Token};
+use crate::cmd::rpc_error;
 use crate::core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
 pub const PREFIX_BYTES: usize = 5;
-/// Longest accepted response. etcd's own clients accept 2 GiB; responses here are far smaller.
-const MESSAGE_BYTES_MAX: usize = 64 << 20;
+/// Longest accepted response. Source: etcd's client.
+const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 /// Receive windows, large enough that window updates are rare and never delay a response.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 64 << 20;
@@ -73,7 +77,7 @@ impl FromStr for Endpoint {
 
 impl Endpoint {
     /// The URL. Without a scheme, TLS is used if it is configured.
-    fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
+    pub fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
         let scheme = if self.tls.unwrap_or(tls.is_some()) { "https" } else { "http" };
         format!("{scheme}://{}", self.authority)
     }
@@ -111,6 +115,20 @@ pub enum Failure {
     /// The connection is lost, so every later request on it fails too.
     #[error("connection to {endpoint} lost: {reason}")]
     Lost { endpoint: String, reason: String },
+    /// Any other failure, with its complete text.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Failure {
+    /// Returns the text that etcd's client has for this failure.
+    pub fn etcd_text(&self) -> String {
+        match self {
+            Self::Status { code, message } => rpc_error::text(&tonic::Status::new(i32::from(*code).into(), message)),
+            Self::Timeout(_) => "context deadline exceeded".to_owned(),
+            other => other.to_string(),
+        }
+    }
 }
 
 /// One HTTP/2 connection. A task of the runtime moves its frames until the last caller is dropped.
@@ -168,7 +186,7 @@ impl Link {
 
     /// A caller of the method at `path`, such as `/etcdserverpb.KV/Put`. Each call may take
     /// `time_limit`.
-    pub fn caller(&self, path: &str, time_limit: Duration) -> Caller {
+    pub fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<Token>>) -> Caller {
         let uri = format!("{}{path}", self.url);
         let request = Request::post(uri)
             .version(http::Version::HTTP_2)
@@ -176,7 +194,13 @@ impl Link {
             .header(header::TE, "trailers")
             .body(())
             .expect("an endpoint that has been connected to is a valid authority");
-        Caller { sender: self.sender.clone(), request, time_limit: TimeLimit::new(time_limit), endpoint: self.endpoint.clone() }
+        Caller {
+            sender: self.sender.clone(),
+            request,
+            token,
+            time_limit: TimeLimit::new(time_limit),
+            endpoint: self.endpoint.clone(),
+        }
     }
 }
 
@@ -184,6 +208,7 @@ impl Link {
 pub struct Caller {
     sender: SendRequest<Bytes>,
     request: Request<()>,
+    token: Option<Rc<Token>>,
     time_limit: TimeLimit,
     endpoint: Endpoint,
 }
@@ -199,32 +224,66 @@ impl Caller {
     pub async fn call_for<M: Message + Default>(&mut self, framed: Bytes) -> Result<M, Failure> {
         let mut answer = BytesMut::new();
         self.exchange(framed, Some(&mut answer)).await?;
-        if answer.len() < PREFIX_BYTES {
-            return Err(Failure::Protocol("no message".to_owned()));
-        }
-        answer.advance(PREFIX_BYTES);
-        M::decode(answer).map_err(|e| Failure::Protocol(e.to_string()))
+        decode(answer)
     }
 
-    async fn exchange(&mut self, framed: Bytes, answer: Option<&mut BytesMut>) -> Result<(), Failure> {
-        let Caller { sender, request, time_limit, endpoint } = self;
-        match time_limit.apply(pin!(exchange(sender, request, framed, answer))).await? {
-            Ok(()) => Ok(()),
-            Err(error) => Err(error.into_failure(endpoint)),
+    /// Sends the request, and once more with a new token if the server refuses the old one.
+    async fn exchange(&mut self, framed: Bytes, mut answer: Option<&mut BytesMut>) -> Result<(), Failure> {
+        let Some(token) = self.token.clone() else { return self.send(self.head(), framed, answer).await };
+        let used = token.current();
+        match self.send(self.head(), framed.clone(), answer.as_deref_mut()).await {
+            Err(failure) if Token::is_refused(&failure) => {
+                Box::pin(token.renew(used, self)).await?;
+                self.send(self.head(), framed, answer).await
+            }
+            outcome => outcome,
         }
+    }
+
+    /// Sends a login on the connection of this caller, and returns the token.
+    pub async fn authenticate(&mut self, framed: Bytes) -> Result<String, Failure> {
+        let mut head = self.request.clone();
+        let mut uri = head.uri().clone().into_parts();
+        uri.path_and_query = Some(http::uri::PathAndQuery::from_static(method::AUTHENTICATE));
+        *head.uri_mut() = http::Uri::from_parts(uri).expect("only the path of a valid URI has changed");
+        let mut answer = BytesMut::new();
+        self.send(head, framed, Some(&mut answer)).await?;
+        Ok(decode::<AuthenticateResponse>(answer)?.token)
+    }
+
+    fn head(&self) -> Request<()> {
+        let mut head = self.request.clone();
+        if let Some(token) = self.token.as_ref().and_then(|token| token.current()) {
+            head.headers_mut().insert("token", token);
+        }
+        head
+    }
+
+    async fn send(&mut self, head: Request<()>, framed: Bytes, answer: Option<&mut BytesMut>) -> Result<(), Failure> {
+        let Caller { sender, time_limit, endpoint, .. } = self;
+        time_limit.apply(pin!(exchange(sender, head, framed, answer))).await?.map_err(|error| error.into_failure(endpoint))
     }
 
     /// Opens a bidirectional stream.
     pub async fn open(&mut self) -> Result<(Outgoing, Incoming), Failure> {
-        let Caller { sender, request, time_limit, endpoint } = self;
+        let head = self.head();
+        let Caller { sender, time_limit, endpoint, .. } = self;
         let opened = async {
             poll_fn(|cx| sender.poll_ready(cx)).await?;
-            Ok::<_, CallError>(sender.send_request(request.clone(), false)?)
+            Ok::<_, CallError>(sender.send_request(head, false)?)
         };
         let (response, stream) = time_limit.apply(pin!(opened)).await?.map_err(|e| e.into_failure(endpoint))?;
         let incoming = Incoming { response: Some(response), body: None, buffer: BytesMut::new(), endpoint: endpoint.clone() };
         Ok((Outgoing { stream, endpoint: endpoint.clone() }, incoming))
     }
+}
+
+fn decode<M: Message + Default>(mut answer: BytesMut) -> Result<M, Failure> {
+    if answer.len() < PREFIX_BYTES {
+        return Err(Failure::Protocol("no message".to_owned()));
+    }
+    answer.advance(PREFIX_BYTES);
+    M::decode(answer.freeze()).map_err(|e| Failure::Protocol(e.to_string()))
 }
 
 /// An error without the name of the endpoint.
@@ -259,12 +318,12 @@ impl From<Failure> for CallError {
 
 async fn exchange(
     sender: &mut SendRequest<Bytes>,
-    request: &Request<()>,
+    head: Request<()>,
     framed: Bytes,
     mut answer: Option<&mut BytesMut>,
 ) -> Result<(), CallError> {
     poll_fn(|cx| sender.poll_ready(cx)).await?;
-    let (response, mut stream) = sender.send_request(request.clone(), false)?;
+    let (response, mut stream) = sender.send_request(head, false)?;
     stream.send_data(framed, true)?;
     let (head, mut body) = response.await?.into_parts();
     accept_head(&head)?;
@@ -394,12 +453,12 @@ fn split(buffer: &mut BytesMut, chunk: Bytes, each: &mut dyn FnMut(&[u8])) -> Re
         return Ok(());
     }
     buffer.extend_from_slice(&chunk);
-    let whole = buffer.split();
-    let mut rest = &whole[..];
+    let mut rest = &buffer[..];
     while let Some(message) = next_message(&mut rest)? {
         each(message);
     }
-    buffer.extend_from_slice(rest);
+    let read = buffer.len() - rest.len();
+    buffer.advance(read);
     Ok(())
 }
 

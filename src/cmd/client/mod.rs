@@ -21,8 +21,7 @@ use super::{
     rpc_error,
 };
 use crate::core::security::tls::ClientTls;
-use address::address;
-pub use address::discover_endpoints;
+pub use address::{address, discover_endpoints};
 use login::Login;
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::{

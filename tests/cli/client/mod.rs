@@ -1,6 +1,9 @@
 //! Client commands, run as processes: names of the binary, endpoints, failover, lost responses,
 //! watches, locks and users.
 
+mod bench;
+mod benchmark;
+mod check;
 mod entry;
 mod fail_over;
 mod keep_alive;

@@ -30,7 +30,7 @@ async fn commands_use_tls_from_flags_and_environment() {
 
     let mut bench = quorate(&["bench", "put", "--total=200", "--clients=4", "--connections=2"]);
     bench.arg(format!("--endpoints=https://{endpoint}")).args(&files);
-    assert!(stdout(&mut bench).await.contains("requests"), "the load generator supports TLS");
+    assert!(stdout(&mut bench).await.contains("Server memory"), "requests and metrics use TLS");
 }
 
 #[tokio::test]

@@ -1,0 +1,80 @@
+//! Requests and parts of transactions that several benchmarks use.
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseHeader, TxnResponse,
+    compare::{CompareResult, CompareTarget, TargetUnion},
+    request_op::Request,
+    response_op::Response,
+};
+
+use super::{method, pool::Pool, wire::Failure};
+use crate::cmd::key::open_range;
+
+/// Keys in a page when Kubernetes fills its watch cache.
+pub const CACHE_PAGE_KEYS: i64 = 10_000;
+
+pub fn one_key(key: Bytes) -> RangeRequest {
+    RangeRequest { key, ..RangeRequest::default() }
+}
+
+pub fn with_prefix(prefix: &str) -> RangeRequest {
+    let (key, range_end) = open_range(prefix.to_owned().into(), true, false);
+    RangeRequest { key, range_end, ..RangeRequest::default() }
+}
+
+/// Returns the request that deletes the keys of `range`.
+pub fn deletion(range: RangeRequest) -> DeleteRangeRequest {
+    DeleteRangeRequest { key: range.key, range_end: range.range_end, prev_kv: false }
+}
+
+pub fn put(key: Bytes, value: Bytes, lease: i64) -> RequestOp {
+    RequestOp { request: Some(Request::RequestPut(PutRequest { key, value, lease, ..PutRequest::default() })) }
+}
+
+pub fn get(range: RangeRequest) -> RequestOp {
+    RequestOp { request: Some(Request::RequestRange(range)) }
+}
+
+pub fn delete(key: Bytes) -> RequestOp {
+    RequestOp { request: Some(Request::RequestDeleteRange(deletion(one_key(key)))) }
+}
+
+/// Compares the revision of the last change of `key`, which is 0 for a missing key.
+pub fn modified(key: Bytes, result: CompareResult, revision: i64) -> Compare {
+    let target_union = Some(TargetUnion::ModRevision(revision));
+    Compare { key, result: result.into(), target: CompareTarget::Mod.into(), target_union, ..Compare::default() }
+}
+
+pub fn revision(header: &Option<ResponseHeader>) -> i64 {
+    header.as_ref().map_or(0, |header| header.revision)
+}
+
+/// Returns the revision of the last change of the first key, or 0 if there is no key.
+pub fn mod_revision(range: &RangeResponse) -> i64 {
+    range.kvs.first().map_or(0, |kv| kv.mod_revision)
+}
+
+/// Returns the results of the reads of a transaction.
+pub fn ranges(txn: &TxnResponse) -> impl Iterator<Item = &RangeResponse> {
+    txn.responses.iter().filter_map(|op| match &op.response {
+        Some(Response::ResponseRange(range)) => Some(range),
+        _ => None,
+    })
+}
+
+/// Reads a range in pages, all at the revision of the first page. Returns that revision.
+pub async fn list(pool: &Pool, client: usize, mut request: RangeRequest, page_keys: i64) -> Result<i64, Failure> {
+    request.limit = page_keys;
+    loop {
+        let page: RangeResponse = pool.call(client, method::RANGE, &request).await?;
+        if request.revision == 0 {
+            request.revision = revision(&page.header);
+        }
+        let Some(last) = page.kvs.last().filter(|_| page.more) else { return Ok(request.revision) };
+        if last.key < request.key {
+            return Err(Failure::Other("a page ends before its first key".to_owned()));
+        }
+        request.key = [&last.key[..], &[0]].concat().into();
+    }
+}

@@ -1,0 +1,186 @@
+//! `suite`: compares Quorate with another server under each load of a table.
+//!
+//! Both sides get new [`servers`] for each load, so that no load inherits data or memory from an
+//! earlier one. The rounds of a load alternate between the sides.
+
+mod servers;
+
+use std::{path::PathBuf, time::Duration};
+
+use anyhow::{Context, anyhow, bail};
+use clap::Parser;
+use serde::Serialize;
+
+use super::{
+    Cli,
+    flags::Shared,
+    versus::{self, Comparison},
+};
+use crate::cmd::{coordination::Signals, error::note};
+use servers::Servers;
+
+pub const REPORT_DEFAULT: &str = "bench-report.html";
+const ROUND_DEFAULT: Duration = Duration::from_secs(3);
+
+/// The names of the loads, with their arguments.
+const LOADS: [(&str, &str); 13] = [
+    ("put-1", "put --val-size 256"),
+    ("put-100", "put --val-size 256 --clients 100 --conns 12"),
+    ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
+    ("put-random", "put --val-size 256 --key-size 16 --key-space-size 1000000 --clients 1000 --conns 90"),
+    ("put-open-loop", "put --val-size 256 --key-space-size 100000 --rate 2000 --arrivals poisson --clients 1000 --conns 12"),
+    ("get", "range --key-space-size 1000 --clients 1000 --conns 90"),
+    ("get-serializable", "range --key-space-size 1000 --consistency s --clients 1000 --conns 90"),
+    ("list", "range --prefix --limit 500 --clients 12 --conns 12"),
+    ("txn", "txn --txn-ops 10 --val-size 256 --key-space-size 100000 --clients 100 --conns 12"),
+    ("stm", "stm --keys 1000 --keys-per-txn 4 --clients 100 --conns 12"),
+    ("keep-alive", "lease --clients 1000 --conns 90"),
+    ("watch", "watch --streams 10 --watchers-per-stream 100 --total 2000 --clients 10 --conns 10"),
+    ("kubernetes", "kubernetes --clients 100 --conns 3"),
+];
+/// Writes the keys for the loads that read.
+const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
+
+/// Start Quorate and the server of --vs COMMAND, and compare them under a table of loads
+///
+/// COMMAND gets etcd's flags for name, data directory and URLs. Each round takes --duration, by
+/// default 3s. The HTML report is written to --report, by default bench-report.html.
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = "Examples:\n  quorate bench suite --vs etcd\n  quorate bench suite --vs etcd --members 3 --only get")]
+pub struct SuiteArgs {
+    /// Members on each side
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]
+    members: u32,
+    /// Run only these loads
+    #[arg(long, value_delimiter = ',', value_name = "LOAD", value_parser = LOADS.map(|(name, _)| name))]
+    only: Vec<String>,
+    /// Directory for the temporary data of the servers, on the disk to measure
+    #[arg(long, default_value = ".")]
+    dir: PathBuf,
+}
+
+/// The results of all loads.
+#[derive(Serialize)]
+pub struct Suite {
+    /// The servers of both sides.
+    pub a: String,
+    pub b: String,
+    pub members: u32,
+    pub loads: Vec<Row>,
+    /// Why the remaining loads were not run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
+}
+
+/// The results of one load.
+#[derive(Serialize)]
+pub struct Row {
+    pub name: &'static str,
+    pub arguments: &'static str,
+    #[serde(flatten)]
+    pub comparison: Comparison,
+}
+
+impl SuiteArgs {
+    /// Runs the loads. After a failure or a signal, the results of the complete loads are kept.
+    pub async fn run(&self, shared: &Shared) -> anyhow::Result<Suite> {
+        let [command] = &shared.vs[..] else {
+            bail!("suite needs one server to compare with: give a command, such as --vs etcd")
+        };
+        let mut signals = Signals::listen().map_err(|error| anyhow!("{error}"))?;
+        let a = format!("quorate {}", env!("CARGO_PKG_VERSION"));
+        let mut suite = Suite { a, b: String::new(), members: self.members, loads: Vec::new(), incomplete: None };
+        let loads: Vec<_> =
+            LOADS.iter().filter(|(name, _)| self.only.is_empty() || self.only.iter().any(|only| only == name)).collect();
+        for (n, &&(name, arguments)) in loads.iter().enumerate() {
+            note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
+            let compared = tokio::select! {
+                biased;
+                () = signals.wait() => Err(anyhow!("interrupted")),
+                compared = Box::pin(self.compare(shared, command, arguments)) => compared,
+            };
+            match compared.with_context(|| format!("load {name}")) {
+                Ok((comparison, version)) => {
+                    suite.b = format!("{command} (version {version})");
+                    suite.loads.push(Row { name, arguments, comparison });
+                }
+                Err(error) if suite.loads.is_empty() => return Err(error),
+                Err(error) => return Ok(Suite { incomplete: Some(format!("{error:#}")), ..suite }),
+            }
+        }
+        Ok(suite)
+    }
+
+    /// Runs one load. Also returns the version that the other server reports.
+    async fn compare(&self, shared: &Shared, command: &str, arguments: &str) -> anyhow::Result<(Comparison, String)> {
+        let (ours, theirs) = tokio::try_join!(
+            Servers::start(None, self.members, &self.dir),
+            Servers::start(Some(command), self.members, &self.dir)
+        )?;
+        if arguments.starts_with("range") {
+            let fill = parse(FILL)?;
+            for servers in [&ours, &theirs] {
+                let report = fill.operation.round(&servers.endpoints, fill.shared.load(&[], 0)?, "writing keys").await?;
+                if let Some(error) = report.error_distribution.keys().next() {
+                    bail!("cannot write the keys to read: {error}");
+                }
+            }
+        }
+        let mut cli = parse(arguments)?;
+        cli.shared = Shared {
+            endpoints: ours.endpoints.clone(),
+            vs: theirs.endpoints.iter().map(ToString::to_string).collect(),
+            // Only connected members count in processor time and memory.
+            connections: cli.shared.connections.max(self.members as usize),
+            duration: shared.duration.or(Some(ROUND_DEFAULT)),
+            total: shared.total.or(cli.shared.total),
+            rounds: shared.rounds,
+            pause: shared.pause,
+            seed: shared.seed,
+            timeout: shared.timeout,
+            dial_timeout: shared.dial_timeout,
+            ..cli.shared
+        };
+        Ok((versus::compare(&cli).await?, theirs.version.clone()))
+    }
+}
+
+impl Suite {
+    /// Returns the medians as a table.
+    pub fn text(&self) -> String {
+        let mut out =
+            format!("A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n", self.a, self.b, self.members);
+        out += "Load                per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";
+        let cell = |figure: Option<f64>, digits| figure.map_or(String::new(), |figure| format!("{figure:.digits$}"));
+        for Row { name, comparison: Comparison { a, b, ratio, .. }, .. } in &self.loads {
+            for (name, side, median, ratio) in [(*name, 'A', &a.median, ratio.requests_per_second), ("", 'B', &b.median, None)] {
+                out += &format!(
+                    "{name:<17}{side}{:>12.0}{:>7}{:>11.2}{:>10}{:>13}{:>8}\n",
+                    median.requests_per_second,
+                    cell(ratio, 2),
+                    median.p99_us / 1e3,
+                    cell(median.server_cpu_us_per_request, 1),
+                    cell(median.server_memory_mb, 0),
+                    median.errors
+                );
+            }
+        }
+        out
+    }
+}
+
+fn parse(arguments: &str) -> anyhow::Result<Cli> {
+    Ok(Cli::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_loads_are_valid_command_lines() {
+        for (_, arguments) in LOADS {
+            parse(arguments).unwrap().shared.load(&[], 1).unwrap();
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Counts the responses of a run: latencies in an HDR histogram (nanoseconds, three significant
+//! digits), and errors by their text.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use hdrhistogram::Histogram;
+
+use super::{
+    report::{Figures, LatencyUs, rounded},
+    timeline::{Slot, Timeline},
+    wire::Failure,
+};
+
+/// Longest recorded latency. Longer ones count as this.
+const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;
+/// Limit of different error texts. Further ones are counted together.
+pub const ERROR_TEXTS_MAX: usize = 32;
+
+/// Counts responses during a run.
+pub struct Tally {
+    latencies: Histogram<u64>,
+    errors: BTreeMap<String, u64>,
+    /// The same errors in the words of etcd's client.
+    etcd_errors: BTreeMap<String, u64>,
+    lost: Option<Failure>,
+    timeline: Timeline,
+}
+
+/// What plots and etcd's formats need besides [`Figures`]. Times are in seconds.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Detail {
+    pub elapsed: Duration,
+    /// Latencies in ascending order, each with its number of requests.
+    pub latencies: Vec<(f64, u64)>,
+    pub mean: f64,
+    pub stddev: f64,
+    pub slots: Vec<Slot>,
+    /// Errors in the words of etcd's client.
+    pub errors: BTreeMap<String, u64>,
+}
+
+impl Detail {
+    /// Returns the number of successful requests.
+    pub fn count(&self) -> u64 {
+        self.latencies.iter().map(|(_, count)| count).sum()
+    }
+
+    pub fn per_second(&self) -> f64 {
+        self.count() as f64 / self.elapsed.as_secs_f64()
+    }
+
+    pub fn slowest(&self) -> f64 {
+        self.latencies.last().map_or(0.0, |(latency, _)| *latency)
+    }
+
+    /// Returns the latency at an index of all requests, counted from the fastest.
+    pub fn at(&self, index: u64) -> Option<f64> {
+        let mut seen = 0;
+        self.latencies.iter().find_map(|&(latency, count)| {
+            seen += count;
+            (seen > index).then_some(latency)
+        })
+    }
+}
+
+impl Default for Tally {
+    fn default() -> Self {
+        let latencies = Histogram::new_with_bounds(1, LATENCY_NANOS_MAX, 3).expect("the bounds are constants that fit");
+        Tally { latencies, errors: BTreeMap::new(), etcd_errors: BTreeMap::new(), lost: None, timeline: Timeline::start() }
+    }
+}
+
+impl Tally {
+    /// Counts one request: its latency if it succeeded, or else its error. Failed requests have no
+    /// latency, because a server that refuses everything immediately would look fast.
+    pub fn add(&mut self, latency: Duration, outcome: Result<(), Failure>) {
+        match outcome {
+            Ok(()) => {
+                let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
+                self.latencies.saturating_record(nanos.max(1));
+            }
+            Err(failure) => self.add_error(failure),
+        }
+    }
+
+    /// Like [`Tally::add`], and adds a successful request to the timeline.
+    pub fn add_at(&mut self, started: Instant, latency: Duration, outcome: Result<(), Failure>) {
+        if outcome.is_ok() {
+            self.timeline.add(started, latency);
+        }
+        self.add(latency, outcome);
+    }
+
+    /// Counts a request that ends now.
+    pub fn add_since(&mut self, started: Instant, outcome: Result<(), Failure>) {
+        self.add_at(started, started.elapsed(), outcome);
+    }
+
+    /// Counts one failure.
+    pub fn add_error(&mut self, failure: Failure) {
+        self.add_errors(failure, 1);
+    }
+
+    /// Counts the same failure `count` times.
+    pub fn add_errors(&mut self, failure: Failure, count: u64) {
+        if count == 0 {
+            return;
+        }
+        for (errors, text) in [(&mut self.errors, failure.to_string()), (&mut self.etcd_errors, failure.etcd_text())] {
+            let has_capacity = errors.len() < ERROR_TEXTS_MAX || errors.contains_key(&text);
+            *errors.entry(if has_capacity { text } else { "other errors".to_owned() }).or_default() += count;
+        }
+        if self.lost.is_none() && matches!(failure, Failure::Lost { .. }) {
+            self.lost = Some(failure);
+        }
+    }
+
+    /// Number of successful requests.
+    pub fn succeeded(&self) -> u64 {
+        self.latencies.len()
+    }
+
+    /// Number of failed requests.
+    pub fn failed(&self) -> u64 {
+        self.errors.values().sum()
+    }
+
+    /// The first lost connection.
+    pub fn lost(&self) -> Option<&Failure> {
+        self.lost.as_ref()
+    }
+
+    /// Error texts with their counts.
+    pub fn errors(&self) -> &BTreeMap<String, u64> {
+        &self.errors
+    }
+
+    /// The results of a run that took `elapsed`.
+    pub fn figures(&self, elapsed: Duration) -> Figures {
+        let seconds = elapsed.as_secs_f64();
+        let per_second = if seconds > 0.0 { self.succeeded() as f64 / seconds } else { 0.0 };
+        Figures {
+            requests: self.succeeded() + self.failed(),
+            errors: self.failed(),
+            seconds: rounded(seconds, 6),
+            requests_per_second: rounded(per_second, 1),
+            latency_us: self.latency_us(),
+        }
+    }
+
+    /// Returns the whole distribution of a run that took `elapsed`.
+    pub fn detail(&self, elapsed: Duration) -> Detail {
+        let seconds = |nanos| self.latencies.median_equivalent(nanos) as f64 / 1e9;
+        Detail {
+            elapsed,
+            latencies: self.latencies.iter_recorded().map(|at| (seconds(at.value_iterated_to()), at.count_at_value())).collect(),
+            mean: self.latencies.mean() / 1e9,
+            stddev: self.latencies.stdev() / 1e9,
+            slots: self.timeline.slots(),
+            errors: self.etcd_errors.clone(),
+        }
+    }
+
+    /// The distribution of the latencies. All values are zero if there are none.
+    pub fn latency_us(&self) -> LatencyUs {
+        let at = |quantile| rounded(self.latencies.value_at_quantile(quantile) as f64 / 1e3, 1);
+        LatencyUs {
+            p50: at(0.5),
+            p90: at(0.9),
+            p99: at(0.99),
+            p999: at(0.999),
+            max: rounded(self.latencies.max() as f64 / 1e3, 1),
+            mean: rounded(self.latencies.mean() / 1e3, 1),
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! `watch-get`: measures reads while many watchers catch up from a past revision.
+
+use std::{cell::Cell, time::Instant};
+
+use anyhow::Context;
+use futures_util::{TryStreamExt, stream::FuturesUnordered};
+use quorate_proto::etcdserverpb::{PutRequest, PutResponse, RangeRequest, WatchCreateRequest};
+
+use super::{
+    driver::Run,
+    events::WatchStream,
+    flags::{Load, check},
+    method,
+    pool::Pool,
+    report::Report,
+    requests,
+    usage::Meter,
+    watch::STREAMS_MAX,
+    wire::{Failure, frame},
+};
+
+const WATCHED_KEY: &str = "watchkey";
+/// Limit of watchers and of events, for typing errors.
+const COUNT_MAX: usize = 100_000_000;
+
+/// Get a key repeatedly while watchers catch up with past events
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = "Examples:\n  quorate bench watch-get --watchers 5000 --streams 10")]
+pub struct WatchGetArgs {
+    /// Watchers on all streams together
+    #[arg(long, default_value_t = 10_000)]
+    watchers: usize,
+    /// Watch streams, spread over the connections
+    #[arg(long, default_value_t = 1)]
+    streams: usize,
+    /// Past events for each watcher
+    #[arg(long, default_value_t = 8)]
+    events: usize,
+}
+
+impl WatchGetArgs {
+    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+        check("--watchers", self.watchers, COUNT_MAX)?;
+        check("--streams", self.streams, STREAMS_MAX)?;
+        check("--events", self.events, COUNT_MAX)?;
+        let first = self.write_events(pool).await.context("cannot write the events")?;
+        // With a separate connection, the reads do not queue behind events.
+        let mut reader = Pool::open(&[pool.endpoints()[0].clone()], 1, load).await?.caller(0, method::RANGE);
+        let request = frame(&RangeRequest { serializable: true, ..requests::one_key("abc".into()) });
+
+        let meter = Meter::start(pool, load).await?;
+        let (mut run, started, is_done) = (Run::default(), Instant::now(), Cell::new(false));
+        let watch = async {
+            let streams: FuturesUnordered<_> = (0..self.streams).map(|n| self.catch_up(pool, n, first)).collect();
+            let interrupted = tokio::select! {
+                outcome = streams.try_collect::<()>() => outcome.map(|()| false),
+                Ok(()) = tokio::signal::ctrl_c() => Ok(true),
+            };
+            is_done.set(true);
+            interrupted
+        };
+        let read = async {
+            while !is_done.get() && run.tally.lost().is_none() {
+                let sent = Instant::now();
+                let outcome = reader.call(request.clone()).await;
+                run.tally.add_since(sent, outcome);
+            }
+        };
+        let ((), interrupted) = tokio::join!(read, watch);
+        run.interrupted = interrupted.context("the watchers did not catch up")?;
+        run.elapsed = started.elapsed();
+        Ok(Report { clients: 1, rate: None, unsent: None, ..Report::new("watch-get", pool, load, &run, meter.used().await?) })
+    }
+
+    /// Returns the revision of the first event.
+    async fn write_events(&self, pool: &Pool) -> Result<i64, Failure> {
+        let mut first = i64::MAX;
+        for event in 0..self.events {
+            let put = PutRequest { key: WATCHED_KEY.into(), value: event.to_string().into(), ..PutRequest::default() };
+            let response: PutResponse = pool.call(0, method::PUT, &put).await?;
+            first = first.min(requests::revision(&response.header));
+        }
+        Ok(first)
+    }
+
+    async fn catch_up(&self, pool: &Pool, n: usize, start_revision: i64) -> Result<(), Failure> {
+        let watchers = (n..self.watchers).step_by(self.streams).count();
+        let mut stream = WatchStream::open(pool, n).await?;
+        for _ in 0..watchers {
+            stream.create(WatchCreateRequest { key: WATCHED_KEY.into(), start_revision, ..Default::default() }).await?;
+        }
+        stream.receive_events((watchers * self.events) as u64).await
+    }
+}
