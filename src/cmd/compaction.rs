@@ -5,7 +5,7 @@ use super::{
     context::Context,
     error::{CliError, Kind},
     gotext::parse_int,
-    key, output,
+    key,
 };
 use quorate_proto::etcdserverpb::CompactionRequest;
 use std::ffi::OsString;
@@ -33,6 +33,6 @@ impl Args {
             .client
             .call(Retry::AtMostOnce, request, async |connection, request| connection.kv().compact(request).await)
             .await?;
-        output::line(&format!("compacted revision {revision}"))
+        session.output.remark(&format!("compacted revision {revision}"))
     }
 }

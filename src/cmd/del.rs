@@ -1,14 +1,18 @@
 //! `del`: deletes a key or a range.
 
 use super::{
+    args::extensions,
     client::Retry,
-    context::Context,
+    context::{Context, Session},
     error::{CliError, note},
     gotext::quote,
     key,
-    output::Reply,
+    keys::{requests, scan::Scan},
+    output::{Cell, Reply, row},
 };
-use quorate_proto::etcdserverpb::DeleteRangeRequest;
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request, response_op::Response,
+};
 use std::{ffi::OsString, time::Duration};
 
 const NEEDS: &str = "del command needs one argument as key and an optional argument as range_end";
@@ -38,12 +42,27 @@ pub struct Args {
     /// Delete a range of keys without the warning and the delay of 2 seconds
     #[arg(long)]
     range: bool,
+
+    /// Delete one key only if it was last changed at this revision; otherwise the exit code is 7
+    #[arg(long, help_heading = extensions::HEADING, value_name = "REVISION")]
+    if_mod_rev: Option<i64>,
+
+    /// List the keys, and delete nothing
+    #[arg(long, help_heading = extensions::HEADING)]
+    dry_run: bool,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub async fn run(mut self, context: &Context) -> Result<(), CliError> {
         let ask = self.args.len() == 2 && !self.range;
+        let (condition, dry_run) = (self.if_mod_rev.take(), std::mem::take(&mut self.dry_run));
         let request = self.request()?;
+        if let Some(revision) = condition {
+            return delete_if(&context.session()?, request, revision, dry_run).await;
+        }
+        if dry_run {
+            return list_keys(&context.session()?, request).await;
+        }
         if ask {
             note(format_args!(
                 "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to keep them, or use --range to skip the delay",
@@ -64,7 +83,34 @@ impl Args {
     /// # Errors
     /// Wrong arguments: exit code 128.
     pub fn request(self) -> Result<DeleteRangeRequest, CliError> {
+        if self.dry_run || self.if_mod_rev.is_some() {
+            return Err(CliError::bad_args("del --dry-run and --if-mod-rev cannot be part of a transaction"));
+        }
         let (key, range_end) = key::range(self.args, 2, self.prefix, self.from_key, NEEDS)?;
         Ok(DeleteRangeRequest { key, range_end, prev_kv: self.prev_kv })
     }
+}
+
+async fn delete_if(session: &Session, request: DeleteRangeRequest, revision: i64, dry_run: bool) -> Result<(), CliError> {
+    if !request.range_end.is_empty() {
+        return Err(CliError::bad_args("--if-mod-rev is for one key, not for a range"));
+    }
+    let writes = if dry_run { Vec::new() } else { vec![Request::RequestDeleteRange(request.clone())] };
+    let mut reply = requests::run_if(&session.client, vec![requests::modified_at(&request.key, revision)], writes).await?;
+    match reply.responses.pop().and_then(|op| op.response) {
+        Some(Response::ResponseDeleteRange(deleted)) => {
+            session.output.print(Reply::Del(&DeleteRangeResponse { header: reply.header, ..deleted }))
+        }
+        _ if reply.succeeded => list_keys(session, request).await,
+        _ => Err(requests::conflict(&session.client, &request.key).await),
+    }
+}
+
+async fn list_keys(session: &Session, DeleteRangeRequest { key, range_end, .. }: DeleteRangeRequest) -> Result<(), CliError> {
+    let mut scan = Scan::start(&session.client, RangeRequest { key, range_end, keys_only: true, ..Default::default() }).await?;
+    let mut list = session.output.list();
+    while let Some(kv) = scan.next().await? {
+        list.push(row!["action" => "would delete", "key" => Cell::Key(kv.key)])?;
+    }
+    list.end()
 }

@@ -1,8 +1,8 @@
 //! Errors of commands: a kind that decides the exit code, the cause, and a remedy if one is known.
 //!
-//! The exit codes are etcdctl's. [`CliError::report`] prints every failure.
+//! The exit codes are etcdctl's, and 7 and 130. [`CliError::report`] prints every failure.
 
-use std::{fmt, io, io::Write, process::ExitCode};
+use std::{fmt, io, io::Write, path::Path, process::ExitCode};
 
 /// Prints a line to stderr. A closed stderr is ignored.
 pub fn note(text: impl fmt::Display) {
@@ -26,6 +26,10 @@ pub enum Kind {
     Interrupted,
     /// Reading or writing a file failed.
     Io,
+    /// A condition does not hold: a conflict, a difference, or a wait that has expired.
+    Unmet,
+    /// SIGINT or SIGTERM has stopped the work.
+    Signal,
     /// Wrong arguments.
     BadArgs,
     /// The reader of our output has closed it. Nothing is printed.
@@ -44,6 +48,8 @@ impl Kind {
             Self::Unsupported => 4,
             Self::Interrupted => 5,
             Self::Io => 6,
+            Self::Unmet => 7,
+            Self::Signal => 130,
             Self::BadArgs => 128,
             // The code that shells report for a process ended by SIGPIPE.
             Self::BrokenPipe => 141,
@@ -75,6 +81,11 @@ impl CliError {
     /// Wrong arguments.
     pub fn bad_args(text: impl Into<String>) -> Self {
         Self::new(Kind::BadArgs, text)
+    }
+
+    /// Names the file in the error of an operation on it.
+    pub fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |error| Self::new(Kind::Io, format!("{}: {error}", path.display()))
     }
 
     /// A failure whose details are already on stderr.

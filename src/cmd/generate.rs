@@ -1,20 +1,17 @@
-//! `generate`: writes the completion scripts and manual pages from the definitions of the commands.
+//! `generate`: writes the completion scripts, the manual pages and `docs/cli.md`.
 
 use super::{
     Personality, completion, definitions,
     error::{CliError, Kind},
+    help,
 };
 use clap::{Command, Parser, Subcommand};
-use clap_complete::Shell;
 use std::{fs, path::Path, process::ExitCode};
 
 /// File names with their contents.
 type Files = Vec<(String, Vec<u8>)>;
 
-const SHELLS: [(Shell, &str); 4] =
-    [(Shell::Bash, "quorate.bash"), (Shell::Zsh, "_quorate"), (Shell::Fish, "quorate.fish"), (Shell::PowerShell, "quorate.ps1")];
-
-/// Write completion scripts or manual pages to a directory
+/// Write completion scripts, manual pages or docs
 #[derive(Debug, Parser)]
 #[command(name = "generate", subcommand_required = false, disable_help_subcommand = true)]
 pub struct Cli {
@@ -26,6 +23,12 @@ pub struct Cli {
 enum What {
     /// Write the completion scripts of all shells
     Completions {
+        /// Directory to write to, created if it is missing
+        #[arg(id = "DIR")]
+        directory: String,
+    },
+    /// Write cli.md, the reference of all commands
+    Docs {
         /// Directory to write to, created if it is missing
         #[arg(id = "DIR")]
         directory: String,
@@ -44,6 +47,7 @@ impl Cli {
     pub fn run(self) -> Result<ExitCode, CliError> {
         match self.what {
             What::Completions { directory } => write(Path::new(&directory), &completions())?,
+            What::Docs { directory } => write(Path::new(&directory), &vec![("cli.md".into(), reference().into())])?,
             What::Man { directory } => write(Path::new(&directory), &manual()?)?,
         }
         Ok(ExitCode::SUCCESS)
@@ -63,7 +67,13 @@ fn write(directory: &Path, files: &Files) -> Result<(), CliError> {
 }
 
 fn completions() -> Files {
-    SHELLS.map(|(shell, name)| (name.to_owned(), completion::script(shell, Personality::Quorate))).into()
+    completion::SHELLS.map(|shell| (shell.file.to_owned(), shell.script.into())).into()
+}
+
+fn reference() -> String {
+    let mut root = definitions(Personality::Quorate);
+    root.build();
+    help::reference::markdown(&root)
 }
 
 /// One page for the program, and one for each command and subcommand.
@@ -109,6 +119,12 @@ mod tests {
             let committed = fs::read_to_string(directory.join(&name)).unwrap();
             assert!(text == committed, "{name} is stale: run `quorate generate` for {}", directory.display());
         }
+    }
+
+    #[test]
+    fn committed_reference_is_current() {
+        let committed = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/cli.md")).unwrap();
+        assert!(committed == reference(), "run `quorate generate docs docs`");
     }
 
     #[test]

@@ -1,17 +1,20 @@
 //! `get`: reads a key or a range.
 
 use super::{
+    Personality,
     client::{Connection, Retry},
     context::Context,
     error::{CliError, Kind},
     gotext::{NumberError, parse_int, quote},
     key,
-    output::{Format, Reply},
+    keys::scan::Scan,
+    output::{Format, Reply, Row, key_row, row},
 };
 use quorate_proto::etcdserverpb::{
     RangeRequest, RangeResponse,
     range_request::{SortOrder, SortTarget},
 };
+use quorate_proto::mvccpb::KeyValue;
 use std::ffi::OsString;
 use tonic::{Request, Response, Status};
 
@@ -57,7 +60,7 @@ pub struct Args {
     #[arg(long)]
     keys_only: bool,
 
-    /// Get only the count, for the output format fields
+    /// Get only the count; etcdctl needs the output format fields for it
     #[arg(long)]
     count_only: bool,
 
@@ -95,6 +98,27 @@ impl Args {
         let (count_only, values_only, stream) = (self.count_only, self.print_value_only, self.stream);
         let request = self.request()?;
         let session = context.session()?;
+        let output = &session.output;
+        if context.global.output.is_some() && values_only {
+            return Err(CliError::bad_args("--print-value-only cannot be combined with --output"));
+        }
+        let has_rows = context.global.output.is_some() || output.is_for_person() && !request.range_end.is_empty() && !values_only;
+        let is_ours = context.personality == Personality::Quorate && (has_rows || output.format() == Format::Simple);
+        let (keys_only, mut list) = (request.keys_only, output.list());
+        let mut print = |kvs: Vec<KeyValue>| {
+            output.remember(|| kvs.first().map(|kv| columns(kv, keys_only, false)));
+            if has_rows {
+                return kvs.iter().try_for_each(|kv| list.push(columns(kv, keys_only, output.is_for_person())));
+            }
+            output.print(Reply::Get { reply: &RangeResponse { kvs, ..Default::default() }, values_only })
+        };
+        if is_ours && !stream && can_be_paged(&request) {
+            let mut scan = Scan::start(&session.client, request).await?;
+            while let Some(kvs) = scan.page().await? {
+                print(kvs)?;
+            }
+            return list.end();
+        }
         let reply = if stream {
             session.client.call(Retry::Idempotent, request, streamed).await?
         } else {
@@ -103,6 +127,12 @@ impl Args {
                 .call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await)
                 .await?
         };
+        if is_ours && count_only {
+            return output.result(&reply.count.to_string(), row!["count" => reply.count]);
+        }
+        if is_ours {
+            return print(reply.kvs).and_then(|()| list.end());
+        }
         if count_only && session.output.format() != Format::Fields {
             return Err(CliError::bad_args("--count-only is only for `--write-out=fields`"));
         }
@@ -141,6 +171,23 @@ impl Args {
         }
         .in_plain_order())
     }
+}
+
+/// Whether pages give the result cheaply. To sort or filter, servers read the whole range each time.
+fn can_be_paged(request: &RangeRequest) -> bool {
+    let RangeRequest { key, range_end, limit, revision, serializable, keys_only, .. } = request.clone();
+    !range_end.is_empty()
+        && *request == RangeRequest { key, range_end, limit, revision, serializable, keys_only, ..Default::default() }
+}
+
+fn columns(kv: &KeyValue, keys_only: bool, is_brief: bool) -> Row<'static> {
+    let mut row = key_row(kv);
+    row.retain(|(name, _)| match *name {
+        "key" | "mod_revision" => true,
+        "value" => !keys_only,
+        _ => !is_brief,
+    });
+    row
 }
 
 trait PlainOrder {

@@ -41,7 +41,9 @@ mod etcdutl;
 mod generate;
 mod get;
 mod gotext;
+mod help;
 mod key;
+mod keys;
 mod lease;
 mod lock;
 mod member;
@@ -56,6 +58,7 @@ mod role;
 mod rpc_error;
 mod script;
 pub mod serve;
+mod shell;
 mod sim;
 mod snapshot;
 mod terminal;
@@ -72,6 +75,7 @@ use args::{
 use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
 use context::Context;
 use error::{CliError, Kind, note};
+use futures_util::future::LocalBoxFuture;
 use std::{
     env,
     ffi::{OsStr, OsString},
@@ -120,6 +124,9 @@ enum Verb {
     Del(del::Args),
     Txn(txn::Args),
     Watch(watch::Args),
+    #[command(flatten)]
+    Keys(keys::Verb),
+    Shell(shell::Args),
     Compaction(compaction::Args),
     #[command(subcommand)]
     Lease(lease::Verb),
@@ -205,8 +212,9 @@ fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
 
 /// Reads the arguments of one of [`TOOLS`] and runs it, or prints its help.
 fn read_tool<C: Parser>(args: &[OsString], run: fn(C) -> Result<ExitCode, CliError>) -> Result<ExitCode, CliError> {
-    let mut root = C::command();
-    root.set_bin_name(format!("quorate {}", root.get_name()));
+    let root = C::command();
+    let name = format!("quorate {}", root.get_name());
+    let mut root = help::with_examples(root, &name).bin_name(name);
     root.build();
     let misused = |error: CliError| error.with_kind(Kind::Usage);
     let mut line = command_line::read(&root, Personality::Quorate, args).map_err(misused)?;
@@ -228,10 +236,21 @@ fn run_client(personality: Personality, args: &[OsString]) -> ExitCode {
 }
 
 fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, CliError> {
+    if let [request, text] = args
+        && request == completion::REQUEST
+    {
+        return completion::respond(personality, &key::text(text)).map(|()| ExitCode::SUCCESS);
+    }
     let root = parser_definitions(personality);
-    let mut line = command_line::read(&root, personality, args)?;
+    // Only the full definitions have all names that an error can suggest.
+    let mut line = command_line::read(&root, personality, args)
+        .map_err(|error| command_line::read(&help_definitions(personality), personality, args).err().unwrap_or(error))?;
     if line.path == ["help"] {
-        line = Line { help: Some(true), ..command_line::read(&root, personality, &line.args)? };
+        if let Some((_, text)) = help::TOPICS.iter().find(|(name, _)| line.args == [*name] && personality == Personality::Quorate)
+        {
+            return output::line(text.trim_end()).map(|()| ExitCode::SUCCESS);
+        }
+        line = Line { help: Some(true), ..command_line::read(&help_definitions(personality), personality, &line.args)? };
     }
     let first = line.path.first().map(String::as_str).unwrap_or_default();
     if NOT_BUILT.contains(&first) {
@@ -239,7 +258,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     let command = command_line::command_at(&root, &line.path);
     if line.help.is_some() || command.has_subcommands() {
-        print_help(personality, &line)?;
+        help::print(personality, &line.path, line.help == Some(true))?;
         return Ok(ExitCode::SUCCESS);
     }
     if TOOLS.contains(&first) {
@@ -251,7 +270,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         }
     }
     let cli: Cli = line.fill(&root)?;
-    run_verb(cli.verb, Context { personality, global: cli.global, line })?;
+    run_verb(cli.verb, Context::new(personality, cli.global, line))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -261,6 +280,8 @@ fn commands(personality: Personality) -> Command {
     if personality == Personality::Quorate {
         return root;
     }
+    let root = extensions::without_commands(&root, |name| name == "shell" || keys::Verb::has_subcommand(name));
+    let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace"]))
         .mut_subcommand("move-leader", extensions::hide_flags)
         .mut_subcommand("check", |command| command.mut_subcommands(extensions::hide_flags))
@@ -273,7 +294,7 @@ fn commands(personality: Personality) -> Command {
 fn definitions(personality: Personality) -> Command {
     let root = commands(personality).mut_args(|arg| arg.global(false));
     if personality == Personality::Quorate {
-        return root.subcommands([
+        let root = root.subcommands([
             serve::command(),
             bench::Cli::command(),
             sim::Cli::command(),
@@ -281,6 +302,7 @@ fn definitions(personality: Personality) -> Command {
             cert::Cli::command(),
             generate::Cli::command(),
         ]);
+        return help::with_examples(root, "quorate");
     }
     // These commands are accepted under this name too, but not shown.
     root.about("A simple command line client for etcd")
@@ -290,9 +312,16 @@ fn definitions(personality: Personality) -> Command {
 
 /// The same definitions, with the global flags repeated at each client command.
 fn full_definitions(personality: Personality) -> Command {
-    let globals = global::definitions();
+    let globals: Vec<Arg> = global::definitions().into_iter().map(|arg| global::for_program(personality, arg)).collect();
     definitions(personality)
         .mut_subcommands(|command| if TOOLS.contains(&command.get_name()) { command } else { with_args(command, &globals) })
+}
+
+/// The full definitions with `help`, ready for reading lines that are not run.
+fn help_definitions(personality: Personality) -> Command {
+    let mut root = full_definitions(personality).subcommand(Command::new("help"));
+    root.build();
+    root
 }
 
 fn with_args(command: Command, args: &[Arg]) -> Command {
@@ -308,37 +337,38 @@ fn parser_definitions(personality: Personality) -> Command {
     root
 }
 
-fn print_help(personality: Personality, line: &Line) -> Result<(), CliError> {
-    let mut root = full_definitions(personality);
-    root.build();
-    let mut command = command_line::command_at(&root, &line.path).clone();
-    let program = personality.program();
-    let text = if line.help == Some(true) {
-        command.render_long_help().to_string()
-    } else {
-        format!("{}\n\nUse \"{program} options\" for the global options", command.render_help().to_string().trim_end())
-    };
-    // Usage lines written by hand begin with quorate's name.
-    output::line(text.replace("Usage: quorate ", &format!("Usage: {program} ")).trim_end())
-}
-
 fn not_built(name: &str) -> CliError {
     CliError::new(Kind::Unsupported, format!("{name} is not built yet"))
 }
 
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()
+}
+
 fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = runtime()?;
     let result = runtime.block_on(async {
         if !matches!(verb, Verb::Version(_) | Verb::Options(_) | Verb::Completion(_)) {
             client::discover_endpoints(&mut context.global).await?;
         }
-        let context = &context;
+        dispatch(verb, &context).await
+    });
+    // A read from standard input may still be waiting for a line.
+    runtime.shutdown_background();
+    result
+}
+
+/// Runs a client command. The future is boxed, because the shell calls this function again.
+fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliError>> {
+    Box::pin(async move {
         match verb {
             Verb::Put(args) => args.run(context).await,
             Verb::Get(args) => args.run(context).await,
             Verb::Del(args) => args.run(context).await,
             Verb::Txn(args) => args.run(context).await,
             Verb::Watch(args) => args.run(context).await,
+            Verb::Keys(verb) => verb.run(context).await,
+            Verb::Shell(args) => args.run(context).await,
             Verb::Compaction(args) => args.run(context).await,
             Verb::Lease(verb) => verb.run(context).await,
             Verb::Member(verb) => verb.run(context).await,
@@ -355,14 +385,11 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
             Verb::Lock(args) => args.run(context).await,
             Verb::Elect(args) => args.run(context).await,
             Verb::Check(verb) => Box::pin(verb.run(context)).await,
-            Verb::Version(_) => version::print(context.personality),
-            Verb::Options(_) => options::print(),
+            Verb::Version(_) => version::print(context),
+            Verb::Options(_) => options::print(context.personality),
             Verb::Completion(args) => args.run(context),
         }
-    });
-    // A read from standard input may still be waiting for a line.
-    runtime.shutdown_background();
-    result
+    })
 }
 
 #[cfg(test)]

@@ -1,7 +1,11 @@
 //! `options`: the flags that every client command takes.
 
 use super::{
-    args::{global::Global, unused_args::UnusedArgs},
+    Personality,
+    args::{
+        global::{self, Global},
+        unused_args::UnusedArgs,
+    },
     error::CliError,
     output,
 };
@@ -19,8 +23,10 @@ pub struct Args {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn print() -> Result<(), CliError> {
-    let mut command = Global::augment_args(Command::new("options").disable_help_flag(true)).help_template("{all-args}");
+pub fn print(personality: Personality) -> Result<(), CliError> {
+    let mut command = Global::augment_args(Command::new("options").disable_help_flag(true))
+        .help_template("{all-args}")
+        .mut_args(|arg| global::for_program(personality, arg));
     let text = command.render_long_help().to_string();
     output::line(&format!("The following options can be passed to any command:\n\n{}", text.trim_end()))
 }

@@ -3,16 +3,19 @@
 use super::{
     args::extensions,
     client::{Client, Retry},
-    context::Context,
+    context::{Context, Session},
     error::CliError,
     gotext::{NumberError, parse_int},
     key::bytes,
-    output::Reply,
+    keys::requests,
+    output::{Cell, Reply, row},
 };
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest};
 use std::{
     ffi::OsString,
+    fs,
     io::{self, Read},
+    path::PathBuf,
 };
 
 const NEEDS: &str = "put command needs 1 argument and input from stdin or 2 arguments";
@@ -47,6 +50,14 @@ pub struct Args {
     /// Delete the key after this many seconds, using a new lease whose id is printed
     #[arg(long, help_heading = extensions::HEADING, value_name = "SECONDS", value_parser = seconds, conflicts_with_all = ["lease", "ignore_lease"])]
     ttl: Option<i64>,
+
+    /// Read the value from a file
+    #[arg(long, help_heading = extensions::HEADING, conflicts_with = "ignore_value")]
+    file: Option<PathBuf>,
+
+    /// Show the old and the new value, and write nothing
+    #[arg(long, help_heading = extensions::HEADING)]
+    dry_run: bool,
 }
 
 fn seconds(text: &str) -> Result<i64, NumberError> {
@@ -55,24 +66,34 @@ fn seconds(text: &str) -> Result<i64, NumberError> {
 
 impl Args {
     pub async fn run(mut self, context: &Context) -> Result<(), CliError> {
-        let ttl = self.ttl.take();
+        let (ttl, dry_run) = (self.ttl.take(), std::mem::take(&mut self.dry_run));
         let mut request = self.request(|| {
             let mut value = Vec::new();
             io::stdin().read_to_end(&mut value).map(|_| value)
         })?;
         let session = context.session()?;
+        if dry_run {
+            return show_change(&session, request).await;
+        }
         if let Some(ttl) = ttl {
             let grant = session.client.call(Retry::AtMostOnce, LeaseGrantRequest { ttl, id: 0 }, async |connection, request| {
                 connection.lease().lease_grant(request).await
             });
             let granted =
                 grant.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
-            session.output.print(Reply::LeaseGrant(&granted))?;
+            if context.global.output.is_none() {
+                session.output.print(Reply::LeaseGrant(&granted))?;
+            }
             request.lease = granted.id;
         }
         let lease = request.lease;
         let put = session.client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().put(request).await);
         match put.await {
+            Ok(reply) if ttl.is_some() && context.global.output.is_some() => {
+                let previous = reply.prev_kv.map_or(serde_json::Value::Null.into(), |kv| Cell::Value(kv.value));
+                let revision = reply.header.unwrap_or_default().revision;
+                session.output.rows(&[row!["id" => Cell::lease(lease), "revision" => revision, "previous" => previous]])
+            }
             Ok(reply) => session.output.print(Reply::Put(&reply)),
             Err(error) => {
                 if ttl.is_some() {
@@ -94,9 +115,16 @@ impl Args {
                 "put --ttl grants a lease, which a transaction cannot do: grant the lease first, and use --lease",
             ));
         }
+        if self.dry_run {
+            return Err(CliError::bad_args("put --dry-run cannot be part of a transaction"));
+        }
         let mut args = self.args.into_iter().map(bytes);
         let key = args.next().ok_or_else(|| CliError::bad_args(NEEDS))?;
-        let value = args.next();
+        let value = match (args.next(), &self.file) {
+            (Some(_), Some(_)) => return Err(CliError::bad_args("put takes a value or --file, not both")),
+            (None, Some(path)) => Some(fs::read(path).map_err(CliError::of_file(path))?.into()),
+            (value, None) => value,
+        };
         if self.ignore_value && value.is_some() {
             return Err(CliError::bad_args("put command needs only 1 argument when 'ignore-value' is set"));
         }
@@ -113,6 +141,16 @@ impl Args {
         let (prev_kv, ignore_value, ignore_lease) = (self.prev_kv, self.ignore_value, self.ignore_lease);
         Ok(PutRequest { key, value, lease, prev_kv, ignore_value, ignore_lease })
     }
+}
+
+async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError> {
+    let (action, old) = match requests::get(&session.client, &put.key, 0).await?.0 {
+        Some(kv) => ("would replace", Cell::Value(kv.value)),
+        None if put.ignore_value || put.ignore_lease => return Err(requests::conflict(&session.client, &put.key).await),
+        None => ("would create", serde_json::Value::Null.into()),
+    };
+    let new = if put.ignore_value { old.clone() } else { Cell::Value(put.value) };
+    session.output.rows(&[row!["action" => action, "key" => Cell::Key(put.key), "old" => old, "new" => new]])
 }
 
 /// Revokes the lease of a failed put. If that fails too, the lease expires. So does the key, if the

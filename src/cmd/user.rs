@@ -205,9 +205,9 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
     if !detail {
         return session.output.print(Reply::Auth(AuthReply::User { name: &name, reply: &reply }));
     }
-    output::line(&format!("User: {name}"))?;
+    session.output.remark(&format!("User: {name}"))?;
     for role in &reply.roles {
-        output::line("")?;
+        session.output.remark("")?;
         let request = AuthRoleGetRequest { role: role.clone() };
         let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().role_get(request).await);
         session.output.print(Reply::Auth(AuthReply::Role { name: role, reply: &rpc.await? }))?;

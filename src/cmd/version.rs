@@ -1,6 +1,6 @@
 //! `version`: prints the version of the program and of the API.
 
-use super::{Personality, args::unused_args::UnusedArgs, error::CliError, output};
+use super::{Personality, args::unused_args::UnusedArgs, context::Context, error::CliError, output};
 
 /// The version of etcd with the same API.
 const ETCD_VERSION: &str = "3.7.1";
@@ -19,11 +19,14 @@ pub struct Args {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn print(personality: Personality) -> Result<(), CliError> {
-    match personality {
+pub fn print(context: &Context) -> Result<(), CliError> {
+    match context.personality {
         Personality::Etcdctl => print_etcd_program("etcdctl"),
         _ => {
             let own = env!("CARGO_PKG_VERSION");
+            if context.global.output.is_some() {
+                return context.output()?.rows(&[output::row!["quorate" => own, "etcd" => ETCD_VERSION, "api" => API_VERSION]]);
+            }
             output::line(&format!("quorate version: {own}\netcd version: {ETCD_VERSION}\nAPI version: {API_VERSION}"))
         }
     }

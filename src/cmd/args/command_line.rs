@@ -225,7 +225,9 @@ fn read_short(
     while let Some((letter, tail)) = rest.split_first() {
         let name = char::from(*letter);
         let shown = String::from_utf8_lossy(rest).into_owned();
-        let Some(arg) = command.get_arguments().find(|arg| arg.get_short() == Some(name) && arg.get_long() != Some("help"))
+        let Some(arg) = command
+            .get_arguments()
+            .find(|arg| arg.get_short() == Some(name) && arg.get_long() != Some("help") && !arg.is_hide_set())
         else {
             if name == 'h' {
                 line.help.get_or_insert(false);

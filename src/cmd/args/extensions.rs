@@ -17,6 +17,12 @@ pub fn as_etcdctl(command: &Command, beyond: &[&str]) -> Command {
     plain
 }
 
+/// The program without some commands. If they were only hidden, abbreviations would still match them.
+pub fn without_commands(root: &Command, is_removed: fn(&str) -> bool) -> Command {
+    let commands = root.get_subcommands().filter(|command| !is_removed(command.get_name())).cloned();
+    Command::new(root.get_name().to_owned()).disable_help_subcommand(true).args(root.get_arguments()).subcommands(commands)
+}
+
 /// The command with these flags hidden, and without the closing text of its long help, which is
 /// about them.
 pub fn hide_flags(command: Command) -> Command {

@@ -2,9 +2,10 @@
 
 use super::command_line::Line;
 use crate::cmd::{
+    Personality,
     error::{CliError, Kind},
     gotext::{parse_bool, parse_duration, parse_int},
-    output::Format,
+    output::{Decode, Format, Layout},
 };
 use crate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
 use clap::{Arg, ArgAction, Args, Command};
@@ -30,6 +31,14 @@ pub struct Global {
     /// Set the output format: fields, json, protobuf, simple or table
     #[arg(short, long, value_name = "FORMAT", default_value = "simple")]
     pub write_out: String,
+
+    /// Print the result as rows with named fields; see `quorate help output`
+    #[arg(short, long, value_name = "LAYOUT")]
+    pub output: Option<Layout>,
+
+    /// How to show keys and values
+    #[arg(long, value_name = "KIND")]
+    pub decode: Option<Decode>,
 
     /// Print byte strings in hexadecimal
     #[arg(long)]
@@ -108,9 +117,30 @@ pub struct Global {
     /// Service name to ask DNS for
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub discovery_srv_name: String,
+
+    /// Whether a command fails at once if no endpoint accepts its first connection.
+    #[arg(skip)]
+    pub fails_fast: bool,
+
+    /// Whether timeouts are explained, instead of being reported as etcdctl does.
+    #[arg(skip)]
+    pub explains_timeouts: bool,
 }
 
 impl Global {
+    /// Reads the global flags of a line, and ignores the rest of it.
+    ///
+    /// # Errors
+    /// As [`Line::fill`].
+    pub fn of_line(line: &Line) -> Result<Self, CliError> {
+        Line { flags: flags_of(line), ..Line::default() }.fill(&Self::augment_args(Command::new("quorate")))
+    }
+
+    /// Whether a user is given without a password.
+    pub fn asks_for_password(&self) -> bool {
+        !self.user.is_empty() && !self.user.contains(':') && self.password.is_empty()
+    }
+
     /// The output format.
     ///
     /// # Errors
@@ -186,6 +216,18 @@ impl Global {
 /// The definitions of the flags. Only the long help shows them.
 pub fn definitions() -> Vec<Arg> {
     Global::augment_args(Command::new("")).get_arguments().map(|arg| arg.clone().hide_short_help(true)).collect()
+}
+
+/// The global flags among those of a line.
+pub fn flags_of(line: &Line) -> Vec<(String, OsString)> {
+    let definitions = definitions();
+    line.flags.iter().filter(|(name, _)| definitions.iter().any(|arg| arg.get_long() == Some(name))).cloned().collect()
+}
+
+/// Hides a global flag if the program does not have it.
+pub fn for_program(personality: Personality, arg: Arg) -> Arg {
+    let is_ours = matches!(arg.get_long(), Some("output" | "decode"));
+    if is_ours && personality != Personality::Quorate { arg.hide(true) } else { arg }
 }
 
 fn flag_int(text: &str) -> Result<i64, crate::cmd::gotext::NumberError> {

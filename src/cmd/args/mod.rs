@@ -3,6 +3,7 @@
 //! - [`command_line`] reads a command line and passes it to clap in one canonical form.
 //! - [`global`] has the flags of every client command, and their `ETCDCTL_` variables.
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
+//! - [`operands`] knows which arguments are keys, members, leases, users or roles.
 //! - [`unused_args`] accepts positional arguments that a command ignores.
 //!
 //! Each command declares its flags in its own file. The table of server flags is `serve/flags.rs`.
@@ -10,4 +11,5 @@
 pub mod command_line;
 pub mod extensions;
 pub mod global;
+pub mod operands;
 pub mod unused_args;

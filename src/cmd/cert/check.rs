@@ -9,6 +9,7 @@ use super::{
     super::{error::CliError, output},
     Format,
 };
+use crate::cmd::output::{Layout, Output};
 use crate::core::{
     clock,
     security::tls::check::{CheckRequest, Report, check},
@@ -50,6 +51,9 @@ pub struct Args {
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_enum, default_value = "simple")]
     write_out: Format,
+    /// Print the result as a row with named fields
+    #[arg(short, long, value_name = "LAYOUT")]
+    output: Option<Layout>,
 }
 
 /// The role of the certificate's owner.
@@ -77,6 +81,7 @@ impl Args {
         };
         let report = check(&request, now);
         match self.write_out {
+            _ if let Some(layout) = self.output => Output::in_layout(layout).document(&to_json(&report, now.cast_signed()))?,
             Format::Simple => output::line(text(&report, now.cast_signed()).trim_end())?,
             Format::Json => output::line(&to_json(&report, now.cast_signed()).to_string())?,
         }

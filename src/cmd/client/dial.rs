@@ -56,7 +56,9 @@ impl Client {
         let mut leaderless = None;
         loop {
             if let Some(at) = untried.next() {
-                attempts.push(async move { (at, self.attempt(at, self.dial(&self.endpoints[at])).await) });
+                let record = move |error: &String| drop(self.state.lock().dial_errors.insert(at, error.clone()));
+                let dial = async move { self.dial(&self.endpoints[at]).await.inspect_err(record) };
+                attempts.push(async move { (at, self.attempt(at, dial).await) });
             }
             match timeout(NEXT_ENDPOINT_AFTER, attempts.next()).await {
                 Ok(Some((at, Some(Dialed::Usable(connection))))) => return Some((at, connection)),

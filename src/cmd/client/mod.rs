@@ -12,6 +12,7 @@
 //! [`dial`] chooses the endpoint.
 
 mod address;
+mod advice;
 mod dial;
 mod login;
 
@@ -32,7 +33,7 @@ use quorate_proto::{
     migration::migration_client::MigrationClient, v3electionpb::election_client::ElectionClient,
     v3lockpb::lock_client::LockClient,
 };
-use std::{error::Error, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
     Code, Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel,
@@ -62,7 +63,8 @@ pub enum Retry {
 #[derive(Debug)]
 pub enum RpcError {
     /// The deadline has passed. `last` is the last connection error, if there was one.
-    Deadline { last: Option<String> },
+    /// `advice` replaces etcdctl's text. With it, the error also reports an unreachable server early.
+    Deadline { last: Option<String>, advice: Option<advice::Advice> },
     /// The server refused the request, or the connection was lost.
     Status(Box<Status>),
     /// The server refused the login.
@@ -82,6 +84,7 @@ impl RpcError {
 impl std::fmt::Display for RpcError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
+            Self::Deadline { advice: Some(advice), .. } => f.write_str(&advice.problem),
             Self::Deadline { .. } => f.write_str("context deadline exceeded"),
             Self::Status(status) | Self::Login(status) => f.write_str(&rpc_error::text(status)),
         }
@@ -94,20 +97,21 @@ impl From<RpcError> for CliError {
         let kind = if matches!(error, RpcError::Login(_)) { Kind::Connection } else { Kind::General };
         let cli = CliError::new(kind, error.to_string());
         match error {
-            RpcError::Deadline { last: Some(last) } => cli.hint(format!("Last connection error: {last}")),
+            RpcError::Deadline { advice: Some(advice), .. } => cli.hint(advice.remedy),
+            RpcError::Deadline { last: Some(last), .. } => cli.hint(format!("Last connection error: {last}")),
             _ => cli,
         }
     }
 }
 
-/// A client of a cluster. It connects at the first request.
-#[derive(Debug)]
+/// A client of a cluster. It connects at the first request. Clones share the connection.
+#[derive(Clone, Debug)]
 pub struct Client {
     endpoints: Vec<String>,
     tls: Option<Arc<ClientTls>>,
     global: Global,
     login: Login,
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
 }
 
 #[derive(Debug, Default)]
@@ -116,6 +120,9 @@ struct State {
     next: usize,
     open: Option<Connection>,
     last_error: Option<String>,
+    has_response: bool,
+    /// Why endpoints could not be dialed, by their index. Timeouts are not included.
+    dial_errors: BTreeMap<usize, String>,
     /// Why the server refused the login on the open connection.
     login_error: Option<Status>,
 }
@@ -187,7 +194,7 @@ impl Client {
             needs_tls |= url.starts_with("https:") || url.starts_with("unixs:");
         }
         let tls = if needs_tls { Some(Arc::new(global.tls()?)) } else { None };
-        Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Mutex::default() })
+        Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Arc::default() })
     }
 
     /// The deadline of a command that starts now.
@@ -247,7 +254,10 @@ impl Client {
                 None => rpc(connection, request).await,
             };
             let status = match answer {
-                Ok(answer) => return Ok(answer.into_inner()),
+                Ok(answer) => {
+                    self.state.lock().has_response = true;
+                    return Ok(answer.into_inner());
+                }
                 Err(status) => status,
             };
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) && is_timeout(&status) {
@@ -280,7 +290,11 @@ impl Client {
     /// # Errors
     /// [`RpcError::Deadline`].
     pub async fn connection(&self, deadline: Instant) -> Result<Connection, RpcError> {
-        timeout_at(deadline, self.connection_without_deadline()).await.map_err(|_| self.deadline_error())
+        let connecting = async {
+            self.check_reachable().await?;
+            Ok(self.connection_without_deadline().await)
+        };
+        timeout_at(deadline, Box::pin(connecting)).await.map_err(|_| self.deadline_error())?
     }
 
     /// As [`Client::connection`], without a deadline.
@@ -333,7 +347,7 @@ impl Client {
     }
 
     fn deadline_error(&self) -> RpcError {
-        RpcError::Deadline { last: self.last_error() }
+        RpcError::Deadline { last: self.last_error(), advice: self.global.explains_timeouts.then(|| self.timeout_advice()) }
     }
 
     fn debug(&self, text: impl FnOnce() -> String) {

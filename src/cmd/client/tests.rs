@@ -198,7 +198,7 @@ async fn deadline_error_names_last_connection_error() {
     let start = Instant::now();
     let error = get(&client(&[&stopped], &["--command-timeout=200ms"])).await.unwrap_err();
     assert!(start.elapsed() >= Duration::from_millis(200));
-    let RpcError::Deadline { last: Some(last) } = error else { panic!("{error:?}") };
+    let RpcError::Deadline { last: Some(last), .. } = error else { panic!("{error:?}") };
     assert!(last.starts_with(&stopped.endpoint), "{last}");
 }
 

@@ -39,6 +39,15 @@ impl Args {
         let size = registry::parse_size(token, &size.value).map_err(|error| CliError::caused(Kind::General, error))?;
         let registered = reply.kvs.iter().filter_map(|kv| registry::parse(token, &kv.key, &kv.value, kv.create_revision));
         let registered = registry::in_order(registered.collect());
+        if context.global.output.is_some() {
+            let rows = registered.iter().enumerate().map(|(at, of)| {
+                output::row![
+                    "id" => of.id.clone(), "name" => &*of.member.name, "peer_urls" => of.member.peer_urls.clone(),
+                    "is_member" => at < size, "cluster_size" => size,
+                ]
+            });
+            return session.output.rows(&rows.collect::<Vec<_>>());
+        }
         let mut lines = vec![format!("{} of {size} members have registered", registered.len().min(size))];
         lines.extend(registered.iter().enumerate().map(|(at, registration)| {
             let status = if at < size { "member" } else { "too late" };

@@ -49,6 +49,7 @@ impl Args {
             let reply = reply.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
             return session.output.print(Reply::LeaseKeepAlive(&reply));
         }
+        session.client.check_reachable().await?;
         let print = |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
         renew_until_expired(&session.client, id, context.global.dial_timeout, print).await?;
         if session.output.format() == Format::Simple {

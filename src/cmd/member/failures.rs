@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(of(Status::not_found("etcdserver: member not found")), FailureKind::StaleView);
         assert_eq!(of(Status::failed_precondition(TOO_MANY_LEARNERS)), FailureKind::Final);
         assert_eq!(of(Status::permission_denied("etcdserver: permission denied")), FailureKind::Final);
-        assert_eq!(classify(&RpcError::Deadline { last: None }), FailureKind::Transient);
+        assert_eq!(classify(&RpcError::Deadline { last: None, advice: None }), FailureKind::Transient);
     }
 
     #[test]

@@ -10,18 +10,40 @@
 //!
 //! The texts are exactly those of etcdctl, because scripts parse them. As in etcdctl, a format that
 //! cannot print a reply fails after the request has been executed.
+//!
+//! `--output` is our own. It prints rows of named cells in any [`Layout`]. Replies are converted to
+//! rows by [`reply_rows`]. Commands that etcdctl does not have pass rows directly:
+//!
+//! ```text
+//! output.rows(&[row!["name" => name, "size" => Cell::Size(bytes)]])   a short list
+//! output.list(), then push and end                                    a list of any length
+//! output.result("Moved 3 keys", row!["keys" => 3])                    a sentence, or a row with -o
+//! ```
 
+mod aligned;
 mod auth;
+mod cell;
+mod decode;
 mod fields;
 mod guided;
 mod json;
+mod kubernetes;
+mod layout;
+mod list;
 mod protobuf;
+mod reply_rows;
 mod rows;
 mod simple;
 mod table;
 
 pub use auth::{AuthReply, write_range};
+pub(crate) use cell::row;
+pub use cell::{Cell, Row};
+pub use decode::{Decode, from_lossless, lossless, printable};
 pub use guided::{MemberDetail, PlanStep, Votes};
+pub use layout::Layout;
+pub use list::{FirstRow, List, RowOptions};
+pub use reply_rows::{event_cell, key_row};
 
 use super::error::{CliError, Kind};
 use crate::core::offline::snapshot::{FileHash, FileStatus};
@@ -157,14 +179,27 @@ pub trait Printer {
 /// Standard output in the requested format.
 pub struct Output {
     format: Format,
-    printer: Box<dyn Printer>,
+    hex: bool,
+    options: RowOptions,
+    writer: parking_lot::Mutex<layout::RowWriter>,
 }
 
 impl Output {
     /// Creates an output. `hex` prints byte strings and ids in hexadecimal, if the format supports
     /// it.
     pub fn new(format: Format, hex: bool) -> Self {
-        Self { format, printer: printer(format, hex) }
+        Self { format, hex, options: RowOptions::default(), writer: Default::default() }
+    }
+
+    /// Adds the settings for rows. Every layout counts as [`Format::Json`], so that commands omit
+    /// the lines that are meant for people.
+    pub fn with(self, options: RowOptions) -> Self {
+        Self { format: if options.layout.is_some() { Format::Json } else { self.format }, options, ..self }
+    }
+
+    /// Whether the output is a terminal, and no format was requested.
+    pub fn is_for_person(&self) -> bool {
+        self.options.is_for_person
     }
 
     /// The format.
@@ -178,8 +213,23 @@ impl Output {
     /// As [`Printer::print`].
     pub fn print(&self, reply: Reply<'_>) -> Result<(), CliError> {
         let mut out = io::BufWriter::new(io::stdout().lock());
-        self.printer.print(&mut out, reply)?;
+        self.write(&mut out, reply)?;
         Ok(out.flush()?)
+    }
+
+    /// Writes the reply to `out`.
+    ///
+    /// # Errors
+    /// As [`Printer::print`].
+    pub fn write(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
+        if self.options.layout.is_some() || self.is_for_person() && reply_rows::is_list(reply) {
+            let rows = reply_rows::rows(reply);
+            let is_notification = rows.is_empty() && matches!(reply, Reply::Watch(_));
+            return self.write_rows(out, &rows, !is_notification);
+        }
+        self.remember(|| reply_rows::rows(reply).into_iter().next());
+        let decode = self.options.decode.or(self.is_for_person().then_some(Decode::Auto));
+        printer(self.format, self.hex, decode).print(out, reply)
     }
 }
 
@@ -193,9 +243,9 @@ pub fn line(text: &str) -> Result<(), CliError> {
     Ok(out.flush()?)
 }
 
-fn printer(format: Format, hex: bool) -> Box<dyn Printer> {
+fn printer(format: Format, hex: bool, decode: Option<Decode>) -> Box<dyn Printer> {
     match format {
-        Format::Simple => Box::new(simple::Simple { hex }),
+        Format::Simple => Box::new(simple::Simple { hex, decode }),
         Format::Fields => Box::new(fields::Fields { hex }),
         Format::Json => Box::new(json::Json { hex }),
         Format::Table => Box::new(table::Table),

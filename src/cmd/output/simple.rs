@@ -1,6 +1,6 @@
 //! `simple`: plain text, with keys and values on separate lines.
 
-use super::{Printer, Reply, auth, guided, rows};
+use super::{Decode, Printer, Reply, auth, guided, rows};
 use crate::cmd::{
     error::{CliError, note},
     gotext::{Hex16, quote},
@@ -18,6 +18,8 @@ use std::io::{self, Write};
 pub struct Simple {
     /// Print keys and values as `\x66\x6f\x6f`.
     pub hex: bool,
+    /// Without it, keys and values are printed unchanged.
+    pub decode: Option<Decode>,
 }
 
 impl Printer for Simple {
@@ -77,14 +79,16 @@ impl Simple {
 
     fn kv(&self, out: &mut dyn Write, kv: &KeyValue, values_only: bool) -> io::Result<()> {
         if !values_only {
-            self.bytes(out, &kv.key)?;
+            self.bytes(out, &kv.key, self.decode.map(Decode::for_keys))?;
         }
-        self.bytes(out, &kv.value)
+        self.bytes(out, &kv.value, self.decode)
     }
 
-    fn bytes(&self, out: &mut dyn Write, bytes: &[u8]) -> io::Result<()> {
+    fn bytes(&self, out: &mut dyn Write, bytes: &[u8], decode: Option<Decode>) -> io::Result<()> {
         if self.hex {
             bytes.iter().try_for_each(|byte| write!(out, "\\x{byte:02x}"))?;
+        } else if let Some(decode) = decode {
+            out.write_all(decode.display(bytes).as_bytes())?;
         } else {
             out.write_all(bytes)?;
         }
@@ -188,7 +192,7 @@ mod tests {
     use super::*;
 
     fn simple(reply: Reply<'_>) -> String {
-        printed(&Simple { hex: false }, reply)
+        printed(&Simple { hex: false, decode: None }, reply)
     }
 
     #[test]
@@ -196,7 +200,7 @@ mod tests {
         assert_eq!(simple(Reply::Get { reply: &range(), values_only: false }), "foo\nbar\n");
         assert_eq!(simple(Reply::Get { reply: &range(), values_only: true }), "bar\n");
         assert_eq!(
-            printed(&Simple { hex: true }, Reply::Get { reply: &range(), values_only: false }),
+            printed(&Simple { hex: true, decode: None }, Reply::Get { reply: &range(), values_only: false }),
             "\\x66\\x6f\\x6f\n\\x62\\x61\\x72\n"
         );
     }

@@ -11,6 +11,7 @@ use super::{
     },
     Format, failure, json, print, text,
 };
+use crate::cmd::output::{Layout, Output};
 use crate::core::{
     config::InitialMember,
     offline::recovery::{DataPaths, Rebuild, rebuild},
@@ -68,14 +69,18 @@ pub struct Args {
     /// Set the output format
     #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
     write_out: Format,
+    /// Print the result as a row with named fields
+    #[arg(short, long, value_name = "LAYOUT")]
+    output: Option<Layout>,
 }
 
 impl Args {
     pub fn run(self) -> Result<ExitCode, CliError> {
-        let (dry_run, format) = (self.dry_run, self.write_out);
+        let (dry_run, format, layout) = (self.dry_run, self.write_out, self.output);
         let wanted = self.wanted()?;
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;
         match format {
+            _ if let Some(layout) = layout => Output::in_layout(layout).document(&json::rebuilt(&wanted, &rebuilt, dry_run))?,
             Format::Simple => print(&text::rebuilt(&wanted, &rebuilt, dry_run))?,
             Format::Json => print(&json::rebuilt(&wanted, &rebuilt, dry_run).to_string())?,
         }

@@ -4,6 +4,7 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use super::{super::error::CliError, Format, failure, json, print, text};
+use crate::cmd::output::{Layout, Output};
 use crate::core::offline::{recovery, recovery::DataPaths};
 
 /// Inspect the surviving data directories and print a recovery plan
@@ -23,6 +24,9 @@ pub struct Args {
     /// Set the output format
     #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
     write_out: Format,
+    /// Print the result as a row with named fields
+    #[arg(short, long, value_name = "LAYOUT")]
+    output: Option<Layout>,
 }
 
 /// Exit code if the quorum is not lost.
@@ -37,6 +41,7 @@ impl Args {
         let places: Vec<_> = self.dirs.into_iter().map(|data_dir| DataPaths { data_dir, wal_dir: logs.next() }).collect();
         let plan = recovery::plan(&places).map_err(failure)?;
         match self.write_out {
+            _ if let Some(layout) = self.output => Output::in_layout(layout).document(&json::plan(&plan))?,
             Format::Simple => print(&text::plan(&plan))?,
             Format::Json => print(&json::plan(&plan).to_string())?,
         }

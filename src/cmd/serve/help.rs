@@ -20,6 +20,9 @@ Usage:
 
 A flag is also read from the environment: --data-dir from ETCD_DATA_DIR, and so on. The command line wins over defaults; the same
 flag in both places is refused. Durations are written like 100ms, 5s or 1h30m.
+
+Examples:
+  quorate serve --data-dir /var/lib/quorate
 ";
 
 /// Printed after an error on the command line.

@@ -11,6 +11,7 @@ use crate::{
         client::{Client, Retry},
         context::Context,
         error::{CliError, Kind},
+        keys::progress::until_signal,
         output, rpc_error,
     },
     core::offline::snapshot::{IncomingSnapshot, SnapshotError},
@@ -36,7 +37,10 @@ impl Args {
             let text = format!("snapshot must be requested to one selected node, not multiple [{}]", endpoints.join(" "));
             return Err(interrupted(text));
         }
-        let version = save(context, &path).await?;
+        let version = until_signal(Box::pin(save(context, &path))).await?;
+        if context.global.output.is_some() {
+            return context.output()?.rows(&[output::row!["file" => path.to_string_lossy(), "version" => version]]);
+        }
         output::line(&format!("Snapshot saved at {}", path.display()))?;
         if version.is_empty() { Ok(()) } else { output::line(&format!("Server version {version}")) }
     }

@@ -18,10 +18,10 @@ use super::{
     rpc_error::{REQUIRED_COMPACTED, REQUIRED_FUTURE},
     script::words,
 };
-use args::Watch;
+pub use args::Watch;
 use quorate_proto::etcdserverpb::WatchResponse;
 use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
-use stream::Watcher;
+pub use stream::Watcher;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 /// Watch a key or a range of keys
@@ -69,6 +69,11 @@ fn number(text: &str) -> Result<i64, NumberError> {
 }
 
 impl Args {
+    /// The watch in the arguments, which have no command.
+    pub fn into_watch(self) -> Result<Watch, CliError> {
+        args::from_arguments(self.args, None, &self.options, &args::Environment::default())
+    }
+
     pub async fn run(self, context: &Context) -> Result<(), CliError> {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
         let environment =
@@ -79,6 +84,7 @@ impl Args {
         }
         let watch = args::from_arguments(self.args, context.line.before_dashes, &self.options, &environment)?;
         let session = context.session()?;
+        session.client.check_reachable().await?;
         let mut watcher = Watcher::new(&session.client);
         watcher.add(watch);
         while watcher.is_watching() {
@@ -143,13 +149,18 @@ async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result
     }
     let revision = reply.header.unwrap_or_default().revision;
     if reply.events.is_empty() && !reply.canceled && !reply.created && reply.compact_revision == 0 && revision != 0 {
-        super::output::line(&format!("progress notify: {revision}"))?;
+        session.output.remark(&format!("progress notify: {revision}"))?;
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {
         exec::run(&watch.command, revision, event).await?;
     }
     Ok(())
+}
+
+/// The error for a watch that the server has cancelled.
+pub fn cancellation(reply: &WatchResponse) -> CliError {
+    CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
 }
 
 /// The reason of a cancelled watch.

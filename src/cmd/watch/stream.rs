@@ -61,6 +61,13 @@ impl<'c> Watcher<'c> {
         Self { client, entries: Vec::new(), stream: None, ready: VecDeque::new(), unsent: VecDeque::new(), warned: false }
     }
 
+    /// Watches one key from a revision on.
+    pub fn of_key(client: &'c Client, key: &bytes::Bytes, start_revision: i64) -> Self {
+        let mut watcher = Self::new(client);
+        watcher.add(Watch { key: key.clone(), start_revision, ..Watch::default() });
+        watcher
+    }
+
     /// Adds a watch.
     pub fn add(&mut self, watch: Watch) {
         if let Some(stream) = &mut self.stream {

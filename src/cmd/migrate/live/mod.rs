@@ -108,8 +108,7 @@ impl Args {
         if target.user.is_empty() && target.auth_jwt_token.is_empty() {
             target.user.clone_from(&user);
         }
-        let from =
-            Context { personality: context.personality, global: self.source_flags(&target, user), line: context.line.clone() };
+        let from = Context { global: self.source_flags(&target, user), shell: None, ..context.clone() };
         let source = Source::connect(from).await.map_err(|error| error.wrapped(|text| format!("source: {text}")))?;
         let target =
             Target::connect(&target, source.cluster_id).await.map_err(|error| error.wrapped(|text| format!("target: {text}")));
@@ -117,7 +116,7 @@ impl Args {
         let directory = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
         let mut copy = Copy::new(source, target, directory);
         if self.status {
-            return status(&mut copy).await;
+            return status(&mut copy, &context.output()?).await;
         }
         if self.abort {
             return abort(&mut copy).await;
@@ -204,7 +203,7 @@ async fn abort(copy: &mut Copy) -> Result<(), CliError> {
 }
 
 /// Prints the lag in revisions, and the time that the target needs to get there.
-async fn status(copy: &mut Copy) -> Result<(), CliError> {
+async fn status(copy: &mut Copy, output: &output::Output) -> Result<(), CliError> {
     let began = Instant::now();
     let revision = source_revision(copy).await?;
     copy.target.refresh().await?;
@@ -215,6 +214,10 @@ async fn status(copy: &mut Copy) -> Result<(), CliError> {
         (_, false) if copy.source.freezes().await?.is_empty() => "copying",
         (_, false) => "the source is frozen: --finish is running, or was interrupted",
     };
+    if output.has_layout() {
+        return output
+            .rows(&[output::row!["state" => phase, "source_revision" => revision, "target_revision" => state.revision]]);
+    }
     output::line(&format!("state: {phase}"))?;
     output::line(&format!("source revision: {revision}"))?;
     output::line(&format!("target revision: {}", state.revision))?;

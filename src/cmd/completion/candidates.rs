@@ -1,0 +1,121 @@
+//! Finds the words that can complete a command line.
+
+use crate::cmd::{
+    Personality,
+    args::{
+        command_line::{self, Line},
+        operands::{Operand, operand},
+    },
+    client::{Client, Retry},
+    error::CliError,
+    gotext::Hex16,
+    help,
+    keys::children::Children,
+};
+use clap::{Arg, Command};
+use quorate_proto::etcdserverpb::{AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest};
+use std::{ffi::OsString, time::Duration};
+
+/// Time for a lookup in the cluster, unless `--command-timeout` is given.
+pub const LOOKUP_TIME: Duration = Duration::from_secs(1);
+/// More keys are not offered.
+const KEYS_MAX: usize = 1000;
+
+/// The candidates for a word.
+pub enum Candidates {
+    Known(Vec<String>),
+    /// They must be looked up in the cluster that the line's flags name.
+    Live(Operand, Line),
+}
+
+/// Returns the candidates for `word`, which follows the words `before`.
+pub fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
+    let known = |names: Vec<String>| Candidates::Known(names.into_iter().filter(|name| name.starts_with(word)).collect());
+    let read = |words| command_line::read(root, Personality::Quorate, words).ok();
+    if let Some((_, path)) = before.split_first().filter(|(first, _)| *first == "help") {
+        let topics = help::TOPICS.iter().filter(|_| path.is_empty()).map(|(name, _)| (*name).to_owned());
+        let commands = read(path).map(|line| subcommands(command_line::command_at(root, &line.path)));
+        return known(commands.into_iter().flatten().chain(topics).collect());
+    }
+    let Some(line) = read(before) else {
+        // The last word may be a flag that lacks its value.
+        let values = before
+            .split_last()
+            .and_then(|(flag, rest)| Some(values(command_line::command_at(root, &read(rest)?.path), flag.to_str()?)));
+        return known(values.unwrap_or_default());
+    };
+    let command = command_line::command_at(root, &line.path);
+    if word.starts_with('-') && line.before_dashes.is_none() {
+        return known(match word.split_once('=') {
+            Some((flag, _)) => values(command, flag).iter().map(|value| format!("{flag}={value}")).collect(),
+            None => flags(command).filter_map(Arg::get_long).map(|name| format!("--{name}")).collect(),
+        });
+    }
+    match operand(&line.path, line.args.len()) {
+        Some(operand) if !command.has_subcommands() => Candidates::Live(operand, line),
+        _ if line.path == ["completion"] => known(super::SHELLS.map(|shell| shell.name.to_owned()).into()),
+        _ => known(subcommands(command)),
+    }
+}
+
+/// Asks the cluster for the names that begin with `word`. Keys are relative to `base`.
+///
+/// A failure gives no candidates, because a message would disturb the line that is being typed.
+pub async fn look_up(client: &Client, operand: Operand, base: &[u8], word: &str) -> Vec<String> {
+    let names = tokio::time::timeout_at(client.deadline(), Box::pin(names(client, operand, base, word))).await;
+    let names = names.into_iter().flatten().flatten();
+    names.filter(|name| name.starts_with(word) && !name.contains(char::is_control)).collect()
+}
+
+async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Result<Vec<String>, CliError> {
+    let retry = Retry::Idempotent;
+    Ok(match operand {
+        Operand::Key | Operand::Prefix => {
+            let mut children = Children::of(client, [base, word.as_bytes()].concat().into(), 0).await?;
+            let mut names = Vec::new();
+            while let Some(child) = children.next().await? {
+                if names.len() == KEYS_MAX {
+                    // Prevents that the common beginning of an incomplete list is inserted.
+                    names.push(word.to_owned());
+                    break;
+                }
+                names.extend(String::from_utf8(child.path[base.len()..].to_vec()));
+            }
+            names
+        }
+        Operand::Member => {
+            let rpc =
+                client.call(retry, MemberListRequest::default(), async |to, request| to.cluster().member_list(request).await);
+            rpc.await?.members.iter().map(|member| format!("{:x}", member.id)).collect()
+        }
+        Operand::Lease => {
+            let rpc = client.call(retry, LeaseLeasesRequest {}, async |to, request| to.lease().lease_leases(request).await);
+            rpc.await?.leases.iter().map(|lease| Hex16(lease.id).to_string()).collect()
+        }
+        Operand::User => {
+            client.call(retry, AuthUserListRequest {}, async |to, request| to.auth().user_list(request).await).await?.users
+        }
+        Operand::Role => {
+            client.call(retry, AuthRoleListRequest {}, async |to, request| to.auth().role_list(request).await).await?.roles
+        }
+    })
+}
+
+fn subcommands(command: &Command) -> Vec<String> {
+    command.get_subcommands().filter(|sub| !sub.is_hide_set()).map(|sub| sub.get_name().to_owned()).collect()
+}
+
+fn flags(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|arg| !arg.is_hide_set())
+}
+
+fn values(command: &Command, flag: &str) -> Vec<String> {
+    let name = flag.trim_start_matches('-');
+    let arg =
+        flags(command).find(|arg| arg.get_long() == Some(name) || arg.get_short().is_some_and(|short| name.chars().eq([short])));
+    let values: Vec<String> = arg.into_iter().flat_map(Arg::get_possible_values).map(|value| value.get_name().into()).collect();
+    if values.is_empty() && arg.and_then(Arg::get_long) == Some("write-out") {
+        return ["fields", "json", "protobuf", "simple", "table"].map(Into::into).into();
+    }
+    values
+}

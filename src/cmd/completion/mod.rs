@@ -1,0 +1,94 @@
+//! `completion`: prints completion scripts for shells, and responds to them.
+//!
+//! The scripts know no commands. They run `quorate __complete LINE` with the text before the cursor,
+//! and get one candidate per line. Without candidates, the shell completes file names.
+
+pub mod candidates;
+
+use super::{
+    Personality,
+    args::{
+        command_line::Line,
+        global::{self, Global},
+        operands::Operand,
+    },
+    client::{self, Client},
+    context::Context,
+    error::{CliError, Kind},
+    help_definitions, key, output,
+};
+use candidates::Candidates;
+use std::{env, ffi::OsString};
+
+/// The hidden command that the scripts run.
+pub const REQUEST: &str = "__complete";
+
+/// A shell with its script.
+pub struct Shell {
+    name: &'static str,
+    pub file: &'static str,
+    pub script: &'static str,
+}
+
+pub const SHELLS: [Shell; 4] = [
+    Shell { name: "bash", file: "quorate.bash", script: include_str!("script.bash") },
+    Shell { name: "zsh", file: "_quorate", script: include_str!("script.zsh") },
+    Shell { name: "fish", file: "quorate.fish", script: include_str!("script.fish") },
+    Shell { name: "powershell", file: "quorate.ps1", script: include_str!("script.ps1") },
+];
+
+/// Print the completion script of a shell
+#[derive(Clone, Debug, clap::Args)]
+#[command(override_usage = "quorate completion <shell>")]
+pub struct Args {
+    /// One of bash, zsh, fish and powershell
+    #[arg(value_name = "SHELL", num_args = 0..)]
+    args: Vec<OsString>,
+}
+
+impl Args {
+    pub fn run(self, context: &Context) -> Result<(), CliError> {
+        let refusal = |text| CliError::new(Kind::General, text).hint("Name a shell: bash, zsh, fish or powershell");
+        let [name] = &self.args[..] else { return Err(refusal(format!("accepts 1 arg(s), received {}", self.args.len()))) };
+        let (name, program) = (key::text(name), context.personality.program());
+        let Some(shell) = SHELLS.iter().find(|shell| shell.name == name) else {
+            return Err(refusal(format!("invalid argument {name:?} for \"{program} completion\"")));
+        };
+        output::line(shell.script.replace("quorate", program).trim_end())
+    }
+}
+
+/// Prints the candidates for the last word of a command line.
+pub fn respond(personality: Personality, text: &str) -> Result<(), CliError> {
+    // The mark makes a word of the empty text after a space. The last word may be in open quotes.
+    let words = ["", "'", "\""].iter().find_map(|quote| shlex::split(&format!("{text}\0{quote}"))).unwrap_or_default();
+    let [_program, before @ .., word] = &words[..] else { return Ok(()) };
+    let (before, word) = (before.iter().map(OsString::from).collect::<Vec<_>>(), word.trim_end_matches('\0'));
+    let names = match candidates::find(&help_definitions(personality), &before, word) {
+        Candidates::Known(names) => names,
+        // Wrong flags are reported when the line is run.
+        Candidates::Live(operand, line) => look_up(operand, line, word).unwrap_or_default(),
+    };
+    names.iter().try_for_each(|name| output::line(name))
+}
+
+fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, CliError> {
+    global::add_environment(&mut line, env::vars_os())?;
+    let mut global = lookup_flags(&Global::of_line(&line)?, &line);
+    if global.asks_for_password() {
+        return Ok(Vec::new());
+    }
+    let runtime = super::runtime()?;
+    let names = runtime.block_on(async {
+        client::discover_endpoints(&mut global).await?;
+        Ok(candidates::look_up(&Client::new(&global)?, operand, b"", word).await)
+    });
+    runtime.shutdown_background();
+    names
+}
+
+/// The flags for lookups, which must be quick and silent.
+pub fn lookup_flags(global: &Global, line: &Line) -> Global {
+    let command_timeout = if line.has("command-timeout") { global.command_timeout } else { candidates::LOOKUP_TIME };
+    Global { command_timeout, fails_fast: true, debug: false, ..global.clone() }
+}

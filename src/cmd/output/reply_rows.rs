@@ -1,0 +1,202 @@
+//! The replies of etcdctl's commands as rows, for `--output`.
+
+use super::{AuthReply, Cell, Reply, Row, lossless, row};
+use console::Color;
+use quorate_proto::{
+    etcdserverpb::{Member, ResponseHeader, TxnResponse, response_op::Response},
+    mvccpb::{Event, KeyValue, event::EventType},
+};
+use serde_json::{Value, json};
+
+/// Whether a terminal shows the reply as a table by default.
+pub fn is_list(reply: Reply<'_>) -> bool {
+    use Reply::{Alarm, FileHash, FileStatus, HashKv, Health, MemberDetails, MemberList, Status};
+    matches!(
+        reply,
+        MemberList(_) | MemberDetails { .. } | Health(_) | Status(_) | HashKv(_) | Alarm(_) | FileStatus(_) | FileHash(_)
+    )
+}
+
+/// Converts a reply.
+pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
+    match reply {
+        Reply::Get { reply, .. } => each(&reply.kvs, key_row),
+        Reply::Put(reply) => with_keys(row!["revision" => revision(&reply.header)], reply.prev_kv.as_slice()),
+        Reply::Del(reply) => with_keys(row!["deleted" => reply.deleted, "revision" => revision(&reply.header)], &reply.prev_kvs),
+        Reply::Txn(reply) => transaction(reply),
+        Reply::Watch(reply) => each(&reply.events, event),
+        Reply::LeaseGrant(reply) => vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]],
+        Reply::LeaseKeepAlive(reply) => vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]],
+        Reply::LeaseRevoke { id, reply } => vec![row!["id" => Cell::lease(id), "revision" => revision(&reply.header)]],
+        Reply::LeaseTimeToLive { reply, keys } => vec![row![
+            "id" => Cell::lease(reply.id), "ttl" => reply.ttl, "granted_ttl" => reply.granted_ttl,
+            "keys" => keys.then(|| reply.keys.iter().map(|key| lossless(key)).collect::<Value>()),
+        ]],
+        Reply::LeaseList(reply) => each(&reply.leases, |lease| row!["id" => Cell::lease(lease.id)]),
+        Reply::MemberAdd { name, peer_urls, reply } | Reply::MemberAwaitingStart { name, peer_urls, reply } => {
+            let id = reply.member.as_ref().map_or(0, |member| member.id);
+            let cluster = reply.members.iter().flat_map(|member| {
+                let name = if member.id == id { name } else { &member.name };
+                member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
+            });
+            let cluster: Value = cluster.collect();
+            vec![row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster]]
+        }
+        Reply::MemberUnchanged { id, .. } => vec![row!["id" => Cell::member(id), "result" => "unchanged"]],
+        Reply::MemberRemove { id, .. } => vec![row!["id" => Cell::member(id), "result" => "removed"]],
+        Reply::MemberUpdate { id, .. } => vec![row!["id" => Cell::member(id), "result" => "updated"]],
+        Reply::MemberPromote { id, .. } => vec![row!["id" => Cell::member(id), "result" => "promoted"]],
+        Reply::MemberList(reply) => each(&reply.members, member),
+        Reply::MemberDetails { members, .. } => each(members, |detail| {
+            let size = |size: Option<i64>| size.map_or(Value::Null.into(), Cell::Size);
+            row![
+                "id" => Cell::member(detail.member.id), "name" => &*detail.member.name, "role" => detail.role,
+                "health" => health(detail.problem.is_none()), "lag" => detail.lag, "term" => detail.term,
+                "version" => detail.version.clone(), "db_size" => size(detail.db_size), "in_use" => size(detail.db_size_in_use),
+                "endpoint" => detail.endpoint.clone(), "error" => detail.problem.clone(),
+            ]
+        }),
+        Reply::Plan(steps) => each(
+            steps,
+            |step| row!["step" => step.step, "text" => &*step.text, "before" => json!(step.before), "after" => json!(step.after)],
+        ),
+        Reply::Health(list) => each(
+            list,
+            |of| row!["endpoint" => &*of.endpoint, "health" => health(of.error.is_none()), "took" => &*of.took, "error" => of.error.clone()],
+        ),
+        Reply::Status(list) => each(list, |(endpoint, status)| {
+            let id = status.header.unwrap_or_default().member_id;
+            let role = match status.leader {
+                0 => Cell::Coloured(Color::Red, "no leader".into()),
+                leader if leader == id => Cell::Coloured(Color::Green, "leader".into()),
+                _ if status.is_learner => "learner".into(),
+                _ => "follower".into(),
+            };
+            let downgrade = status.downgrade_info.clone().filter(|info| info.enabled).map(|info| info.target_version);
+            row![
+                "endpoint" => endpoint.as_str(), "id" => Cell::member(id), "role" => role, "version" => &*status.version,
+                "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
+                "in_use" => Cell::Size(status.db_size_in_use), "quota" => Cell::Size(status.db_size_quota),
+                "revision" => revision(&status.header), "term" => status.raft_term, "index" => status.raft_index,
+                "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
+            ]
+        }),
+        Reply::HashKv(list) => {
+            each(list, |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => of.hash_revision])
+        }
+        Reply::MoveLeader { from, to, .. } => vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]],
+        Reply::Alarm(reply) => each(
+            &reply.alarms,
+            |of| row!["member" => Cell::member(of.member_id), "alarm" => Cell::Coloured(Color::Red, of.alarm().as_str_name().into())],
+        ),
+        Reply::FileStatus(of) => vec![row![
+            "hash" => format!("{:x}", of.hash), "revision" => of.revision, "keys" => of.keys,
+            "size" => Cell::Size(of.bytes as i64), "version" => &*of.version,
+        ]],
+        Reply::FileHash(of) => {
+            vec![row!["hash" => of.hash, "revision" => of.revision, "compact_revision" => of.compact_revision]]
+        }
+        Reply::Auth(reply) => auth(reply),
+    }
+}
+
+/// A key with all its fields.
+pub fn key_row(kv: &KeyValue) -> Row<'static> {
+    row![
+        "key" => Cell::Key(kv.key.clone()), "value" => Cell::Value(kv.value.clone()), "version" => kv.version,
+        "create_revision" => kv.create_revision, "mod_revision" => kv.mod_revision, "lease" => Cell::lease(kv.lease),
+    ]
+}
+
+/// The kind of an event.
+pub fn event_cell(kind: EventType) -> Cell {
+    Cell::Coloured(if kind == EventType::Put { Color::Green } else { Color::Red }, kind.as_str_name().into())
+}
+
+fn each<T>(list: &[T], row: fn(&T) -> Row<'static>) -> Vec<Row<'static>> {
+    list.iter().map(row).collect()
+}
+
+fn revision(header: &Option<ResponseHeader>) -> i64 {
+    header.unwrap_or_default().revision
+}
+
+fn health(is_healthy: bool) -> Cell {
+    if is_healthy { Cell::Coloured(Color::Green, "healthy".into()) } else { Cell::Coloured(Color::Red, "unhealthy".into()) }
+}
+
+fn value(kv: Option<&KeyValue>) -> Cell {
+    kv.map_or(Value::Null.into(), |kv| Cell::Value(kv.value.clone()))
+}
+
+/// The result of a write, repeated for each previous pair that was requested.
+fn with_keys(result: Row<'static>, previous: &[KeyValue]) -> Vec<Row<'static>> {
+    if previous.is_empty() {
+        return vec![result];
+    }
+    let row = |kv: &KeyValue| [result.clone(), row!["key" => Cell::Key(kv.key.clone()), "previous" => value(Some(kv))]].concat();
+    previous.iter().map(row).collect()
+}
+
+fn event(event: &Event) -> Row<'static> {
+    let kv = event.kv.clone().unwrap_or_default();
+    row![
+        "revision" => kv.mod_revision, "event" => event_cell(event.r#type()), "key" => Cell::Key(kv.key.clone()),
+        "value" => value((event.r#type() == EventType::Put).then_some(&kv)), "previous" => value(event.prev_kv.as_ref()),
+    ]
+}
+
+fn member(member: &Member) -> Row<'static> {
+    let status = match member {
+        _ if member.name.is_empty() => Cell::Coloured(Color::Red, "unstarted".into()),
+        _ if member.is_learner => Cell::Coloured(Color::Magenta, "learner".into()),
+        _ => "voter".into(),
+    };
+    row![
+        "id" => Cell::member(member.id), "name" => &*member.name, "status" => status,
+        "peer_urls" => member.peer_ur_ls.clone(), "client_urls" => member.client_ur_ls.clone(),
+    ]
+}
+
+/// One row for each returned key, at least one for each operation, and at least one in all.
+fn transaction(reply: &TxnResponse) -> Vec<Row<'static>> {
+    let row = |operation: Option<&str>, count: i64, kv: Option<&KeyValue>| {
+        row![
+            "succeeded" => reply.succeeded, "revision" => revision(&reply.header), "operation" => operation, "count" => count,
+            "key" => kv.map_or(Value::Null.into(), |kv| Cell::Key(kv.key.clone())), "value" => value(kv),
+        ]
+    };
+    let mut rows = Vec::new();
+    for response in reply.responses.iter().filter_map(|op| op.response.as_ref()) {
+        let (operation, count, kvs) = match response {
+            Response::ResponseRange(reply) => ("get", reply.count, &reply.kvs[..]),
+            Response::ResponsePut(reply) => ("put", 1, reply.prev_kv.as_slice()),
+            Response::ResponseDeleteRange(reply) => ("del", reply.deleted, &reply.prev_kvs[..]),
+            Response::ResponseTxn(reply) => {
+                rows.extend(transaction(reply));
+                continue;
+            }
+        };
+        rows.extend((0..kvs.len().max(1)).map(|at| row(Some(operation), count, kvs.get(at))));
+    }
+    if rows.is_empty() { vec![row(None, 0, None)] } else { rows }
+}
+
+fn auth(reply: AuthReply<'_>) -> Vec<Row<'static>> {
+    match reply {
+        AuthReply::Done { text, .. } => vec![row!["result" => text]],
+        AuthReply::Role { name, reply } => {
+            let rows = reply.perm.iter().map(|held| {
+                row![
+                    "role" => name, "permission" => held.perm_type().as_str_name().to_lowercase(),
+                    "key" => Cell::Key(held.key.clone()), "range_end" => Cell::Key(held.range_end.clone()),
+                ]
+            });
+            rows.collect()
+        }
+        AuthReply::Roles(reply) => each(&reply.roles, |role| row!["role" => role.as_str()]),
+        AuthReply::User { name, reply } => vec![row!["user" => name, "roles" => reply.roles.clone()]],
+        AuthReply::Users(reply) => each(&reply.users, |user| row!["user" => user.as_str()]),
+        AuthReply::Status(reply) => vec![row!["enabled" => reply.enabled, "auth_revision" => reply.auth_revision]],
+    }
+}

@@ -1,0 +1,232 @@
+//! Runs the statements of the shell.
+
+use super::{
+    invalid,
+    jobs::{Job, Jobs, Printer},
+    lexer::{self, Token},
+    scope::{Scope, is_name_character},
+    transaction,
+};
+use crate::cmd::{
+    Cli, Personality, TOOLS, Verb,
+    args::{
+        command_line::{self, Line},
+        global::{self, Global},
+    },
+    client::{self, Client},
+    context::{Context, ShellLink},
+    dispatch,
+    error::{CliError, note},
+    gotext::parse_int,
+    help,
+    keys::{progress::until_signal, requests},
+    output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
+    try_client,
+};
+use clap::ValueEnum;
+use std::{
+    ffi::OsString,
+    io::{self, IsTerminal},
+    time::Instant,
+};
+
+/// The commands that only the shell has, with their usage.
+pub const BUILT_IN: [(&str, &str); 11] = [
+    ("cd", "cd [PREFIX]"),
+    ("pwd", "pwd"),
+    ("let", "let NAME = COMMAND"),
+    ("if", "if COMPARE then OPERATION"),
+    ("jobs", "jobs"),
+    ("stop", "stop JOB"),
+    ("\\timing", "\\timing [on|off]"),
+    ("\\format", "\\format [table|json|yaml|ndjson|csv|plain]"),
+    ("help", "help [COMMAND]"),
+    ("exit", "exit"),
+    ("quit", "quit"),
+];
+/// Commands that handle Ctrl-C themselves, and need time to clean up after it.
+const HANDLE_SIGNALS: [&str; 5] = ["lock", "elect", "edit", "check", "migrate"];
+/// Global flags that do not affect the connection.
+const OUTPUT_FLAGS: [&str; 4] = ["output", "write-out", "decode", "hex"];
+
+pub struct Interpreter {
+    pub scope: Scope,
+    pub client: Client,
+    pub has_ended: bool,
+    /// The global flags that each command inherits.
+    flags: Vec<(String, OsString)>,
+    jobs: Jobs,
+    result: FirstRow,
+    shows_time: bool,
+}
+
+impl Interpreter {
+    pub fn new(context: Context, printer: Printer) -> Result<Self, CliError> {
+        Ok(Self {
+            scope: Scope::new(),
+            client: context.session()?.client,
+            has_ended: false,
+            flags: global::flags_of(&context.line),
+            jobs: Jobs::new(printer),
+            result: FirstRow::default(),
+            shows_time: false,
+        })
+    }
+
+    /// Runs a statement, and stores its result in the variables.
+    pub async fn run(&mut self, statement: &str) -> Result<(), CliError> {
+        let tokens = lexer::tokens(statement);
+        let (name, tokens) = lexer::split_let(&tokens);
+        if name.is_some_and(|name| !name.chars().all(is_name_character)) {
+            return Err(invalid("the name of a variable can have letters, digits and _"));
+        }
+        if name.is_none() && self.run_built_in(tokens)? {
+            return Ok(());
+        }
+        self.result = FirstRow::default();
+        self.client.begin_command();
+        let start = Instant::now();
+        let done = Box::pin(self.run_request(tokens)).await;
+        if self.shows_time {
+            note(format_args!("Time: {:.2} ms", start.elapsed().as_secs_f64() * 1e3));
+        }
+        // Without a result, a variable must not keep its old value.
+        let result = self.result.lock().take().filter(|_| done.is_ok());
+        for name in name.into_iter().chain(["_"]) {
+            self.scope.variables.remove(name);
+            self.scope.variables.extend(result.clone().map(|row| (name.to_owned(), row)));
+        }
+        done.inspect_err(|error| self.client.reconnect(&error.to_string()))?;
+        match name {
+            Some(name) if result.is_none() => Err(invalid(format!("there is no result for ${name}"))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `false` if the tokens are not a built-in command.
+    fn run_built_in(&mut self, tokens: &[Token<'_>]) -> Result<bool, CliError> {
+        let usage = |name: &str| BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, usage)| usage);
+        match tokens.iter().map(|token| token.text).collect::<Vec<_>>()[..] {
+            [] => {}
+            ["if", _, ..] => return Ok(false),
+            ["exit" | "quit" | "\\q"] => self.has_ended = true,
+            ["cd"] => self.scope.prefix.clear(),
+            ["cd", _] => self.scope.change_directory(&self.scope.word(&tokens[1])?),
+            ["pwd"] => {
+                let (prefix, output) = (&self.scope.prefix, self.context(Line::default())?.output()?);
+                output.result(&printable(prefix), row!["prefix" => Cell::Key(prefix.clone())])?;
+            }
+            ["jobs"] => self.context(Line::default())?.output()?.rows(&self.jobs.rows())?,
+            ["stop", number] => self.jobs.stop(number)?,
+            ["\\timing"] => {
+                self.shows_time = !self.shows_time;
+                note(if self.shows_time { "Timing is on" } else { "Timing is off" });
+            }
+            ["\\timing", state @ ("on" | "off")] => self.shows_time = state == "on",
+            ["\\format"] => self.set_layout(None),
+            ["\\format", layout] if Layout::from_str(layout, false).is_ok() => self.set_layout(Some(layout)),
+            ["help", "commands"] => help::print(Personality::Quorate, &[], false)?,
+            ["help" | "\\?", ref topic @ ..] if topic.first().is_none_or(|name| usage(name).is_some()) => {
+                output::line(help::SCRIPTING.trim_end())?;
+            }
+            ref words @ ["help", ..] => {
+                try_client(Personality::Quorate, &words.iter().map(OsString::from).collect::<Vec<_>>())?;
+            }
+            [name, ..] => return usage(name).map_or(Ok(false), |usage| Err(invalid(format!("usage: {usage}")))),
+        }
+        Ok(true)
+    }
+
+    fn set_layout(&mut self, layout: Option<&str>) {
+        self.flags.retain(|(name, _)| name != "output" && name != "write-out");
+        self.flags.extend(layout.map(|layout| ("output".into(), layout.into())));
+    }
+
+    async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
+        if let [Token { text: "if", .. }, rest @ ..] = tokens {
+            let (request, output) = (transaction::parse(&self.scope, rest)?, self.context(Line::default())?.output()?);
+            return output.print(Reply::Txn(&until_signal(requests::txn(&self.client, request)).await?));
+        }
+        let line = self.scope.command(tokens)?;
+        if line.help.is_some() || command_line::command_at(&self.scope.commands, &line.path).has_subcommands() {
+            return help::print(Personality::Quorate, &line.path, line.help == Some(true));
+        }
+        check_usable(&line)?;
+        let handles_signals = HANDLE_SIGNALS.contains(&line.path[0].as_str());
+        let command = Box::pin(self.run_command(line));
+        if handles_signals { command.await } else { until_signal(command).await }
+    }
+
+    async fn run_command(&mut self, mut line: Line) -> Result<(), CliError> {
+        let is_renewed = line.path == ["lease", "grant"] || line.path == ["lease", "keep-alive"] && !line.has("once");
+        if is_renewed {
+            self.jobs.check_capacity()?;
+            line.flags.extend((line.path[1] == "keep-alive").then(|| ("once".into(), "true".into())));
+        }
+        let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
+        if line.path == ["lease", "revoke"]
+            && let [id] = &line.args[..]
+            && let Ok(id) = parse_int(&id.to_string_lossy(), 16)
+        {
+            self.jobs.stop_renewing(id);
+        }
+        let mut context = self.context(line)?;
+        client::discover_endpoints(&mut context.global).await?;
+        match verb {
+            Verb::Watch(args) if context.line.before_dashes.is_none() => {
+                let mut watch = args.into_watch()?;
+                // The watch must see the next command, even if its stream opens later.
+                let (_, revision) = requests::get(&context.session()?.client, &watch.key, 0).await?;
+                if watch.start_revision == 0 {
+                    watch.start_revision = revision + 1;
+                }
+                return self.jobs.start(Job::Watch(watch), &context);
+            }
+            verb => dispatch(verb, &context).await?,
+        }
+        if is_renewed {
+            let id = self.result.lock().as_ref().and_then(|row| parse_int(&row.first()?.1.text(Decode::Auto), 16).ok());
+            let id = id.ok_or_else(|| invalid("the server has not named the lease"))?;
+            self.jobs.stop_renewing(id);
+            self.jobs.start(Job::Lease(id), &context)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the shell's flags to a command. It shares the connection unless its own flags affect it.
+    fn context(&self, mut line: Line) -> Result<Context, CliError> {
+        let shares_client = global::flags_of(&line).iter().all(|(name, _)| OUTPUT_FLAGS.contains(&name.as_str()));
+        let is_replaced = |name: &str| match name {
+            "password" | "auth-jwt-token" if line.has("user") => true,
+            "discovery-srv" if line.has("endpoints") => true,
+            "output" | "decode" if line.has("write-out") => true,
+            _ => line.has(name),
+        };
+        let inherited: Vec<_> = self.flags.iter().filter(|(name, _)| !is_replaced(name)).cloned().collect();
+        line.flags.extend(inherited);
+        let shell = Some(ShellLink { client: shares_client.then(|| self.client.clone()), first_row: self.result.clone() });
+        Ok(Context { shell, ..Context::new(Personality::Quorate, Global::of_line(&line)?, line) })
+    }
+}
+
+/// Refuses commands that are not clients, and those that would consume the shell's input.
+fn check_usable(line: &Line) -> Result<(), CliError> {
+    let has_password = line.has("new-user-password")
+        || line.has("no-password")
+        || line.args.first().is_some_and(|name| name.as_encoded_bytes().contains(&b':'));
+    let reason = match line.path.join(" ").as_str() {
+        "txn" => "write a transaction as: if mod(k) = 3 then put k new else get k",
+        "put" if line.args.len() > 2 => "put takes one value; write it in quotes if it has spaces",
+        "put" if line.args.len() < 2 && !line.has("file") && !line.has("ignore-value") => {
+            "put needs a key, and a value or --file"
+        }
+        "watch" if line.has("interactive") => "watches in the shell need no --interactive",
+        "import" if line.args == ["-"] => "import needs a file in the shell",
+        "user add" | "user passwd" if !has_password && !io::stdin().is_terminal() => {
+            "there is no terminal to ask for the password"
+        }
+        name if name == "shell" || TOOLS.contains(&name) => "this command cannot run inside the shell",
+        _ => return Ok(()),
+    };
+    Err(invalid(reason))
+}

@@ -1,0 +1,138 @@
+//! Watches and lease renewals in the background.
+//!
+//! Each job has its own thread and connection. So a command or a watch that blocks on the terminal
+//! cannot delay a renewal.
+
+use super::invalid;
+use crate::cmd::{
+    client::Client,
+    context::{Context, Session},
+    error::{CliError, Kind, note},
+    gotext::Hex16,
+    lease::renew_until_expired,
+    output::{Cell, Output, Reply, Row, printable, row},
+    runtime,
+    watch::{self, Watch, Watcher},
+};
+use console::style;
+use parking_lot::Mutex;
+use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
+use std::{collections::BTreeMap, io, sync::Arc, thread};
+use tokio::sync::oneshot;
+
+/// Further watches and leases are refused.
+const JOBS_MAX: usize = 100;
+
+/// Prints lines without disturbing the prompt.
+pub type Printer = Box<dyn FnMut(String) -> io::Result<()> + Send>;
+
+#[derive(Clone, PartialEq, Eq)]
+pub enum Job {
+    Watch(Watch),
+    Lease(i64),
+}
+
+/// The running jobs by number. Dropping a job's sender stops it.
+pub struct Jobs {
+    running: BTreeMap<u64, (Job, oneshot::Sender<()>)>,
+    started: u64,
+    printer: Arc<Mutex<Printer>>,
+}
+
+impl Jobs {
+    pub fn new(printer: Printer) -> Self {
+        Self { running: BTreeMap::new(), started: 0, printer: Arc::new(Mutex::new(printer)) }
+    }
+
+    /// Fails if no further job can be started.
+    pub fn check_capacity(&mut self) -> Result<(), CliError> {
+        self.running.retain(|_, (_, stop)| !stop.is_closed());
+        if self.running.len() < JOBS_MAX { Ok(()) } else { Err(invalid(format!("{JOBS_MAX} jobs are running; stop one first"))) }
+    }
+
+    pub fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
+        self.check_capacity()?;
+        self.started += 1;
+        let (number, printer, (stop, stopped)) = (self.started, self.printer.clone(), oneshot::channel());
+        let (context, client, runtime) = (Context { shell: None, ..context.clone() }, Client::new(&context.global)?, runtime()?);
+        note(format_args!("[{number}] {}", job.title()));
+        self.running.insert(number, (job.clone(), stop));
+        thread::Builder::new().name("job".into()).spawn(move || {
+            runtime.block_on(async {
+                tokio::select! {
+                    biased;
+                    _ = stopped => {}
+                    Err(error) = job.run(number, &context, client, &printer) => {
+                        // If the output is closed, the next command reports that.
+                        let _ = printer.lock()(format!("[{number}] ended: {error}\n"));
+                    }
+                }
+            });
+        })?;
+        Ok(())
+    }
+
+    pub fn stop(&mut self, number: &str) -> Result<(), CliError> {
+        let job = number.parse().ok().and_then(|number| self.running.remove(&number));
+        job.map(drop).ok_or_else(|| invalid(format!("there is no job {number}")))
+    }
+
+    pub fn stop_renewing(&mut self, lease: i64) {
+        self.running.retain(|_, (job, _)| *job != Job::Lease(lease));
+    }
+
+    pub fn rows(&self) -> Vec<Row<'static>> {
+        let running = self.running.iter().filter(|(_, (_, stop))| !stop.is_closed());
+        running.map(|(number, (job, _))| row!["job" => *number, "task" => job.title()]).collect()
+    }
+}
+
+impl Job {
+    fn title(&self) -> String {
+        match self {
+            Self::Watch(watch) if watch.range_end.is_empty() => format!("watching {}", printable(&watch.key)),
+            Self::Watch(watch) => format!("watching a range from {}", printable(&watch.key)),
+            Self::Lease(id) => format!("renewing lease {}", Hex16(*id)),
+        }
+    }
+
+    /// Runs until it fails.
+    async fn run(self, number: u64, context: &Context, client: Client, printer: &Mutex<Printer>) -> Result<(), CliError> {
+        let session = Session { client, output: context.output()? };
+        let mut watcher = Watcher::new(&session.client);
+        match self {
+            Self::Watch(watch) => watcher.add(watch),
+            Self::Lease(id) => {
+                renew_until_expired(&session.client, id, context.global.command_timeout, |_| Ok(())).await?;
+                return Err(CliError::new(Kind::General, format!("lease {} has expired or was revoked", Hex16(id))));
+            }
+        }
+        loop {
+            let (_, reply) = watcher.next().await;
+            if reply.canceled {
+                return Err(watch::cancellation(&reply));
+            }
+            let text = events(number, &session.output, &reply)?;
+            printer.lock()(text)?;
+        }
+    }
+}
+
+fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String, CliError> {
+    if output.has_layout() {
+        let mut text = Vec::new();
+        output.write(&mut text, Reply::Watch(reply))?;
+        return Ok(String::from_utf8_lossy(&text).into_owned());
+    }
+    let (mut text, decode) = (String::new(), output.decode());
+    for (event, kv) in reply.events.iter().filter_map(|event| Some((event, event.kv.as_ref()?))) {
+        let key = style(Cell::Key(kv.key.clone()).display(decode)).cyan();
+        let change = match event.r#type() {
+            EventType::Put => format!("{} {key} = {}", style("PUT").green(), decode.display(&kv.value)),
+            EventType::Delete => format!("{} {key}", style("DELETE").red()),
+        };
+        let previous = event.prev_kv.as_ref().map(|kv| format!(", was {}", decode.display(&kv.value))).unwrap_or_default();
+        text += &format!("[{number}] {change} (revision {}{previous})\n", kv.mod_revision);
+    }
+    Ok(text)
+}

@@ -1,0 +1,104 @@
+//! `shell`: runs commands from a terminal or a script, over one connection.
+//!
+//! ```text
+//! prompt or script ─► lexer ─► interpreter ─┬─ built-in commands
+//!                              (variables)  ├─ transaction
+//!                                           ├─ jobs: watches and leases, in threads
+//!                                           └─ all other commands, as on the command line
+//! ```
+//!
+//! [`scope`] turns words into commands, with variables and the prefix of `cd`. [`helper`] completes
+//! and colours the line at the prompt. `help/scripting.md` describes the language.
+
+mod helper;
+mod interpreter;
+mod jobs;
+mod lexer;
+mod prompt;
+mod scope;
+mod transaction;
+
+use super::{
+    context::Context,
+    error::{CliError, Kind},
+    keys::progress::until_signal,
+    terminal,
+};
+use interpreter::Interpreter;
+use std::{
+    io::{self, IsTerminal, Write},
+    path::PathBuf,
+};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+
+/// A longer statement in a script is refused.
+const STATEMENT_BYTES_MAX: usize = 16 << 20;
+
+/// Run commands interactively, or from a script
+///
+/// The shell has history, completion of keys, variables, transactions as text, and watches in the background. A script stops at its
+/// first error. `quorate help scripting` describes the language.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Script to run instead of standard input
+    file: Option<PathBuf>,
+}
+
+impl Args {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        let mut context = context.clone();
+        if context.global.asks_for_password() {
+            if self.file.is_none() && !io::stdin().is_terminal() {
+                return Err(CliError::bad_args("standard input is the script, so the password must be given by --password"));
+            }
+            context.global.password = terminal::ask_password("Password: ")?;
+            context.line.flags.push(("password".into(), context.global.password.clone().into()));
+        }
+        let script: Box<dyn AsyncRead + Unpin> = match &self.file {
+            Some(path) => Box::new(tokio::fs::File::open(path).await.map_err(CliError::of_file(path))?),
+            None if io::stdin().is_terminal() => return prompt::run(context).await,
+            None => Box::new(tokio::io::stdin()),
+        };
+        run_script(Interpreter::new(context, Box::new(print))?, BufReader::new(script)).await
+    }
+}
+
+async fn run_script(mut shell: Interpreter, mut script: BufReader<Box<dyn AsyncRead + Unpin>>) -> Result<(), CliError> {
+    let mut lines = 0;
+    while !shell.has_ended {
+        let first_line = lines + 1;
+        let at_line = |error: CliError| {
+            error.wrapped(|text| format!("line {first_line}: {}", if text.is_empty() { "the command failed" } else { text }))
+        };
+        let statement = until_signal(read_statement(&mut script)).await.map_err(at_line)?;
+        if statement.is_empty() {
+            break;
+        }
+        lines += statement.lines().count();
+        shell.run(&statement).await.map_err(at_line)?;
+    }
+    Ok(())
+}
+
+/// Reads a line and its continuations. The result is empty at the end of the script.
+async fn read_statement(script: &mut BufReader<Box<dyn AsyncRead + Unpin>>) -> Result<String, CliError> {
+    let (mut text, mut script) = (String::new(), script.take(STATEMENT_BYTES_MAX as u64));
+    while text.is_empty() || lexer::is_continued(&text) {
+        match script.read_line(&mut text).await.map_err(|error| invalid(error.to_string()))? {
+            _ if text.len() == STATEMENT_BYTES_MAX => return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes"))),
+            0 if text.is_empty() => break,
+            0 => return Err(invalid("the script ends after a \\")),
+            _ => {}
+        }
+    }
+    Ok(text)
+}
+
+fn print(text: String) -> io::Result<()> {
+    io::stdout().write_all(text.as_bytes())
+}
+
+/// A mistake in a statement.
+fn invalid(text: impl Into<String>) -> CliError {
+    CliError::new(Kind::InvalidInput, text)
+}

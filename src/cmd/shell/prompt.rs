@@ -1,0 +1,108 @@
+//! The interactive shell: prompt, line editor and history.
+
+use super::{helper::Helper, interpreter::Interpreter, jobs::Printer};
+use crate::cmd::{
+    context::Context,
+    error::{CliError, Kind, note},
+    output::printable,
+};
+use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
+use rustyline::{CompletionType, Config, ExternalPrinter, error::ReadlineError, history::FileHistory};
+use std::{
+    env, fs, io,
+    path::{Path, PathBuf},
+};
+use tokio::signal::unix::{SignalKind, signal};
+
+type Editor = rustyline::Editor<Helper, FileHistory>;
+
+/// Older lines are forgotten.
+const HISTORY_LINES_MAX: usize = 5000;
+/// Lines with these texts may have credentials, and stay out of the history.
+const SECRET: [&str; 4] = ["password", "--user", "-from-user", "jwt-token"];
+/// Switches off the mode in which the terminal marks pasted text.
+const END_PASTE_MODE: &str = "\x1b[?2004l";
+
+/// Reads and runs statements until the user ends the shell.
+pub async fn run(context: Context) -> Result<(), CliError> {
+    let config = Config::builder().max_history_size(HISTORY_LINES_MAX).map_err(failure)?;
+    let config = config.history_ignore_space(true).completion_type(CompletionType::List).build();
+    let mut editor = Editor::with_config(config).map_err(failure)?;
+    let printer: Printer = match editor.create_external_printer() {
+        Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
+        // The output is not a terminal that can redraw the prompt.
+        Err(_) => Box::new(super::print),
+    };
+    let mut shell = Interpreter::new(context.clone(), printer)?;
+    shell.client.check_reachable().await?;
+    editor.set_helper(Some(Helper::new(&context, &shell.scope)?));
+    let mut history = history_file().filter(|path| is_usable(path, load_history(&mut editor, path)));
+    note(format_args!("Using {}. Type help for help, Ctrl-D to leave.", context.global.endpoints.join(", ")));
+
+    let (mut terminate, settings) = (signal(SignalKind::terminate())?, tcgetattr(io::stdin()).map_err(io::Error::from)?);
+    while !shell.has_ended {
+        editor.helper_mut().expect("the helper is set above").update(&shell.scope);
+        let prompt = format!("{}> ", format!("quorate {}", printable(&shell.scope.prefix)).trim_end());
+        // The editor blocks, and this thread must serve the connections meanwhile.
+        let reading = async { tokio::task::spawn_blocking(move || (editor.readline(&prompt), editor)).await };
+        let line;
+        (line, editor) = tokio::select! {
+            biased;
+            _ = terminate.recv() => {
+                tcsetattr(io::stdin(), OptionalActions::Now, &settings).map_err(io::Error::from)?;
+                note(END_PASTE_MODE);
+                return Err(CliError::already_reported(Kind::Signal));
+            }
+            read = reading => read.map_err(io::Error::other)?,
+        };
+        let text = match line {
+            Err(ReadlineError::Interrupted) => continue,
+            Err(ReadlineError::Eof) => break,
+            line => line.map_err(failure)?,
+        };
+        if !has_credentials(&text) && editor.add_history_entry(&text).map_err(failure)? {
+            history = history.filter(|path| is_usable(path, editor.append_history(path)));
+        }
+        // Pasted text can have several statements. They stop at the first error.
+        match run_lines(&mut shell, &text).await {
+            Err(error) if error.kind() == Kind::BrokenPipe => return Err(error),
+            Err(error) => _ = error.report(),
+            Ok(()) => {}
+        }
+    }
+    Ok(())
+}
+
+async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> {
+    let mut statement = String::new();
+    for line in text.split('\n') {
+        statement.extend([line, "\n"]);
+        if !super::lexer::is_continued(&statement) && !shell.has_ended {
+            shell.run(&std::mem::take(&mut statement)).await?;
+        }
+    }
+    Ok(())
+}
+
+fn has_credentials(text: &str) -> bool {
+    let adds_user = text.contains(':') && text.split_whitespace().any(|word| "user".starts_with(word));
+    adds_user || SECRET.iter().any(|secret| text.contains(secret))
+}
+
+fn history_file() -> Option<PathBuf> {
+    let state = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(state.or_else(|| Some(env::home_dir()?.join(".local/state")))?.join("quorate/history"))
+}
+
+fn load_history(editor: &mut Editor, path: &Path) -> rustyline::Result<()> {
+    fs::create_dir_all(path.with_file_name(""))?;
+    if path.exists() { editor.load_history(path) } else { Ok(()) }
+}
+
+fn is_usable(path: &Path, access: rustyline::Result<()>) -> bool {
+    access.inspect_err(|error| note(format_args!("Warning: the history is not saved: {}: {error}", path.display()))).is_ok()
+}
+
+fn failure(error: ReadlineError) -> CliError {
+    CliError::new(Kind::Io, format!("cannot use the terminal: {error}"))
+}

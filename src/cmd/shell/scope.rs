@@ -1,0 +1,158 @@
+//! Gives tokens their meaning: removes quotes, inserts variables, and adds the prefix to keys.
+
+use super::{
+    invalid,
+    lexer::{self, Token},
+};
+use crate::cmd::{
+    Personality,
+    args::{
+        command_line::{self, Line},
+        operands::{Operand, operand},
+    },
+    error::CliError,
+    gotext::unquote,
+    keys::children::directory,
+    output::{Cell, Decode},
+    parser_definitions,
+};
+use bytes::Bytes;
+use clap::Command;
+use std::{
+    collections::BTreeMap,
+    ffi::OsString,
+    os::unix::ffi::{OsStrExt, OsStringExt},
+};
+
+/// Precedes a word while flags are parsed, so that data such as `--prefix` cannot become a flag.
+const DATA_MARK: u8 = 0;
+
+/// What the words of a statement can refer to.
+pub struct Scope {
+    pub commands: Command,
+    /// The prefix that `cd` has set. It is empty or ends with `/`.
+    pub prefix: Bytes,
+    pub variables: BTreeMap<String, Vec<(String, Cell)>>,
+}
+
+impl Scope {
+    pub fn new() -> Self {
+        Self { commands: parser_definitions(Personality::Quorate), prefix: Bytes::new(), variables: BTreeMap::new() }
+    }
+
+    /// Parses a command, and makes its keys absolute.
+    pub fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
+        let mut words = Vec::new();
+        for token in tokens {
+            let mut word = self.word(token)?;
+            if matches!(word.first(), Some(&(b'-' | DATA_MARK))) && !token.text.starts_with('-') {
+                word.insert(0, DATA_MARK);
+            }
+            // The value in `--flag=value` loses a mark below, too.
+            let value_at = word.iter().position(|byte| *byte == b'=').filter(|_| token.text.starts_with('-')).map(|at| at + 1);
+            if let Some(at) = value_at.filter(|at| word.get(*at) == Some(&DATA_MARK)) {
+                word.insert(at, DATA_MARK);
+            }
+            words.push(OsString::from_vec(word));
+        }
+        let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
+        for word in line.args.iter_mut().chain(line.flags.iter_mut().map(|(_, value)| value)) {
+            if let [DATA_MARK, data @ ..] = word.as_bytes() {
+                *word = OsString::from_vec(data.to_vec());
+            }
+        }
+        if line.has("from-key") && !self.prefix.is_empty() {
+            return Err(invalid("--from-key would reach beyond the prefix; leave it with cd first"));
+        }
+        if line.args.is_empty() && operand(&line.path, 0) == Some(Operand::Prefix) {
+            line.args.push(OsString::new());
+        }
+        let operands = line.before_dashes.filter(|_| line.path == ["watch"]).unwrap_or(usize::MAX);
+        for (at, arg) in line.args.iter_mut().enumerate().take(operands) {
+            if matches!(operand(&line.path, at), Some(Operand::Key | Operand::Prefix)) {
+                *arg = OsString::from_vec(self.key(arg.as_bytes()));
+            }
+        }
+        Ok(line)
+    }
+
+    /// Makes a key absolute. Below a prefix, leading `.` and `..` work as in paths.
+    pub fn key(&self, mut name: &[u8]) -> Vec<u8> {
+        let mut base = if name.starts_with(b"/") { &[] } else { &self.prefix[..] };
+        while let Some((_, parent)) = base.split_last() {
+            let first = name.split_inclusive(|byte| *byte == b'/').next().unwrap_or_default();
+            match first {
+                b"." | b"./" => {}
+                b".." | b"../" => base = &base[..parent.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1)],
+                _ => break,
+            }
+            name = &name[first.len()..];
+        }
+        [base, name].concat()
+    }
+
+    pub fn change_directory(&mut self, name: &[u8]) {
+        if !self.prefix.is_empty() || !matches!(name, b"." | b"..") {
+            self.prefix = directory(&self.key(name));
+        }
+    }
+
+    /// The bytes that a token stands for.
+    pub fn word(&self, Token { text, .. }: &Token<'_>) -> Result<Vec<u8>, CliError> {
+        let Some(opening) = lexer::opening_quote(text) else { return self.expand(text, false) };
+        let closing = lexer::closing_quote(text, opening);
+        let closing = closing.ok_or_else(|| invalid(format!("the closing quote is missing: {}", text.trim_end())))?;
+        if closing + 1 != text.len() {
+            return Err(invalid(format!("a space must follow the closing quote: {text}")));
+        }
+        let inner = &text[opening + 1..closing];
+        let inner = if text.ends_with('"') { self.expand(inner, true)? } else { inner.into() };
+        Ok([&text.as_bytes()[..opening], &inner].concat())
+    }
+
+    fn expand(&self, mut text: &str, has_escapes: bool) -> Result<Vec<u8>, CliError> {
+        let mut word = Vec::new();
+        loop {
+            let (literal, rest) = text.split_once('$').map_or((text, None), |(literal, rest)| (literal, Some(rest)));
+            let is_escaped = has_escapes && (literal.len() - literal.trim_end_matches('\\').len()) % 2 == 1;
+            if has_escapes {
+                let quoted = format!("\"{}\"", &literal[..literal.len() - usize::from(is_escaped)]);
+                word.extend(unquote(quoted.as_bytes()).ok_or_else(|| invalid(format!("invalid escape in {quoted}")))?.0);
+            } else {
+                word.extend(literal.bytes());
+            }
+            let Some(rest) = rest else { return Ok(word) };
+            let (name, tail) = if is_escaped { ("", rest) } else { split_name(rest) };
+            word.extend(if name.is_empty() { "$".into() } else { self.variable(name)? });
+            text = tail;
+        }
+    }
+
+    fn variable(&self, path: &str) -> Result<Bytes, CliError> {
+        let (name, field) = path.split_once('.').map_or((path, None), |(name, field)| (name, Some(field)));
+        let row = self.variables.get(name).ok_or_else(|| invalid(format!("${name} is not set")))?;
+        let cell = row.iter().find(|(name, _)| name == field.unwrap_or("value")).or(row.first().filter(|_| field.is_none()));
+        match cell {
+            Some((_, Cell::Key(bytes) | Cell::Value(bytes))) => Ok(bytes.clone()),
+            // An empty word could select all keys.
+            Some((_, Cell::Data(value))) if value.is_null() => Err(invalid(format!("${path} has no value"))),
+            Some((_, cell)) => Ok(cell.text(Decode::Auto).into()),
+            None => {
+                let fields: Vec<&str> = row.iter().map(|(name, _)| name.as_str()).collect();
+                Err(invalid(format!("${path} does not exist; the fields are {}", fields.join(", "))))
+            }
+        }
+    }
+}
+
+pub fn is_name_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
+}
+
+/// Splits the text after a `$` into the variable with its field, and the rest.
+fn split_name(text: &str) -> (&str, &str) {
+    text.strip_prefix('{').and_then(|text| text.split_once('}')).unwrap_or_else(|| {
+        let end = text.find(|c| !is_name_character(c) && c != '.').unwrap_or(text.len());
+        text.split_at(text[..end].trim_end_matches('.').len())
+    })
+}
