@@ -256,8 +256,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     if NOT_BUILT.contains(&first) {
         return Err(not_built(first));
     }
-    let command = command_line::command_at(&root, &line.path);
-    if line.help.is_some() || command.has_subcommands() {
+    if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
         help::print(personality, &line.path, line.help == Some(true))?;
         return Ok(ExitCode::SUCCESS);
     }

@@ -72,11 +72,13 @@ pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
                 _ if status.is_learner => "learner".into(),
                 _ => "follower".into(),
             };
+            // Before 3.6, etcd does not report its quota.
+            let quota = if status.db_size_quota == 0 { Value::Null.into() } else { Cell::Size(status.db_size_quota) };
             let downgrade = status.downgrade_info.clone().filter(|info| info.enabled).map(|info| info.target_version);
             row![
                 "endpoint" => endpoint.as_str(), "id" => Cell::member(id), "role" => role, "version" => &*status.version,
                 "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
-                "in_use" => Cell::Size(status.db_size_in_use), "quota" => Cell::Size(status.db_size_quota),
+                "in_use" => Cell::Size(status.db_size_in_use), "quota" => quota,
                 "revision" => revision(&status.header), "term" => status.raft_term, "index" => status.raft_index,
                 "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
             ]

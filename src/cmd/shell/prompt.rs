@@ -66,6 +66,11 @@ pub async fn run(context: Context) -> Result<(), CliError> {
         // Pasted text can have several statements. They stop at the first error.
         match run_lines(&mut shell, &text).await {
             Err(error) if error.kind() == Kind::BrokenPipe => return Err(error),
+            // The terminal has echoed ^C on this line.
+            Err(error) if error.kind() == Kind::Signal => {
+                note("");
+                error.report();
+            }
             Err(error) => _ = error.report(),
             Ok(()) => {}
         }
