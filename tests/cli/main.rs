@@ -20,6 +20,7 @@
 //! | `QUORATE_TEST_EXPENSIVE` | if set, runs the resource limit cases whose names contain its value; use a release build |
 //! | `QUORATE_TEST_NETWORK_ROUNDS` | number of times that a member loses its data |
 //! | `QUORATE_TEST_ROTATIONS` | number of times that three members under load replace all their TLS files |
+//! | `QUORATE_TEST_RECORD` | if set, the transcripts in `commands/` are rewritten |
 //! | `CI` | if `true`, a test also fails when a program for an additional check is missing |
 
 #![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests have their own deadlines, and may panic")]
@@ -27,6 +28,7 @@
 mod auth;
 mod client;
 mod clients;
+mod commands;
 mod common;
 mod conformance;
 mod conformance_cli;
