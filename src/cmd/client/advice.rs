@@ -51,24 +51,26 @@ impl Client {
             endpoint => format!("cannot connect to {endpoint}: {error}"),
         });
         let problem = problems.collect::<Vec<_>>().join("; ");
-        let known = REMEDIES.iter().find(|(part, _)| problem.contains(part));
-        let remedy = known.map_or("Check --endpoints and the network.", |(_, remedy)| remedy);
+        let remedy = remedy(&problem).unwrap_or("Check --endpoints and the network.");
         Err(RpcError::Deadline { last: self.last_error(), advice: Some(Advice { problem, remedy }) })
     }
 
     /// Explains that the command's timeout has passed.
     pub(super) fn timeout_advice(&self) -> Advice {
         let (state, limit) = (self.state.lock(), format_duration(self.global.command_timeout));
-        if state.open.is_some() {
-            return Advice {
-                problem: format!("no response from {} within {limit}", self.endpoints[state.next % self.endpoints.len()]),
-                remedy: "A write may still take effect. Check the cluster with `quorate endpoint health`, or raise --command-timeout.",
-            };
+        let reason = state.last_error.as_ref().map(|error| format!("; last error: {error}")).unwrap_or_default();
+        if state.open.is_none() {
+            let remedy = remedy(&reason).unwrap_or("Check --endpoints, the server and the network.");
+            return Advice { problem: format!("no connection to {} within {limit}{reason}", self.endpoints.join(", ")), remedy };
         }
-        let reason = state.last_error.clone().unwrap_or_else(|| self.endpoints.join(", "));
+        let endpoint = &self.endpoints[state.next % self.endpoints.len()];
         Advice {
-            problem: format!("no connection within {limit}: {reason}"),
-            remedy: "Check --endpoints, the server and the network.",
+            problem: format!("no response from {endpoint} within {limit}{reason}"),
+            remedy: "A write may still take effect. Check the cluster with `quorate endpoint health`, or raise --command-timeout.",
         }
     }
+}
+
+fn remedy(problem: &str) -> Option<&'static str> {
+    REMEDIES.iter().find(|(part, _)| problem.contains(part)).map(|(_, remedy)| *remedy)
 }
