@@ -16,7 +16,7 @@ pub mod discovery;
 mod directories;
 mod joining;
 mod memory;
-mod open_files;
+pub mod open_files;
 mod opening;
 mod ports;
 mod running_member;
@@ -169,6 +169,7 @@ fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, pe
     let ports = BoundPorts::bind(config, &member_tls)?;
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
     metrics.set_features(config);
+    metrics.set_settings(config);
     member_tls.report_to(&metrics);
     let member = RunningMember::start(config, new_member, stop, &metrics, peers.handle(), &member_tls)?;
     let server = member.server().clone();

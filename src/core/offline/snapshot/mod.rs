@@ -7,12 +7,14 @@
 //! | [`etcd_member`] | reads a snapshot, or the directory of an etcd member that does not run |
 //! | [`restore`] | creates a data directory of ours from either of them |
 //! | [`export`] | creates a data directory of etcd from a snapshot or a directory of ours |
+//! | [`storage_version`] | prepares a data directory of etcd for another version of etcd |
 
 mod contents;
 mod etcd_member;
 mod export;
 mod restore;
 mod save;
+mod storage_version;
 #[cfg(test)]
 mod tests;
 mod writeback;
@@ -29,6 +31,7 @@ pub use etcd_member::Source;
 pub use export::{Export, export};
 pub use restore::{Restore, restore};
 pub use save::IncomingSnapshot;
+pub use storage_version::{VersionChange, set_storage_version};
 
 use super::recovery::RecoveryError;
 use crate::core::{
@@ -60,6 +63,8 @@ pub enum SnapshotError {
     NoEtcdMember { path: String },
     #[error("{path} is used by a running etcd; stop it first")]
     InUse { path: String },
+    #[error("{path} has no storage version; run etcd 3.5 on it first")]
+    NoStorageVersion { path: String },
     #[error("entry {index} of the write-ahead log is of an unknown kind: it may come from a newer etcd")]
     UnknownEntry { index: u64 },
     #[error("--bump-revision and --mark-compacted must be given together")]

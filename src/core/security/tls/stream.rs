@@ -14,7 +14,7 @@ use tokio::{
 };
 use tokio_rustls::TlsStream;
 
-use super::{PeerCertificate, handshake_error::with_explanation};
+use super::{PeerCertificate, certificate::parse, handshake_error::with_explanation};
 
 /// Silence after which the system checks whether the other side still exists, and the time between
 /// such checks.
@@ -54,6 +54,19 @@ impl Socket {
 }
 
 impl Stream {
+    /// Returns when the first certificate in the other side's chain expires, in seconds since 1970.
+    pub fn peer_expiry(&self) -> Option<i64> {
+        let Self::Tls(stream) = self else { return None };
+        stream
+            .get_ref()
+            .1
+            .peer_certificates()?
+            .iter()
+            .filter_map(parse)
+            .map(|parsed| parsed.validity().not_after.timestamp())
+            .min()
+    }
+
     /// Returns the certificate that the other side presented. It is verified unless verification is
     /// turned off.
     pub fn peer_certificate(&self) -> Option<PeerCertificate> {

@@ -10,9 +10,11 @@ mod process;
 mod requests;
 mod snapshots;
 
+use std::{path::PathBuf, sync::OnceLock};
+
 use parking_lot::Mutex;
 use prometheus::{
-    Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+    Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
     TextEncoder, exponential_buckets,
 };
 
@@ -52,6 +54,8 @@ macro_rules! metrics {
             /// Metrics of gRPC calls.
             pub grpc: GrpcMetrics,
             process: ProcessMetrics,
+            /// The directories of the data and of the log.
+            directories: OnceLock<Vec<PathBuf>>,
             registry: Registry,
             /// Allows one scrape at a time, because each updates the metrics of the process.
             rendering: Mutex<()>,
@@ -66,13 +70,14 @@ macro_rules! metrics {
                 registry.register(Box::new($field.clone())).expect("names in the table are unique");)*
                 let grpc = GrpcMetrics::new(&registry, methods, extensive);
                 let process = ProcessMetrics::new(&registry);
-                let metrics = Self { $($field,)* grpc, process, registry, rendering: Mutex::new(()) };
+                let metrics = Self { $($field,)* grpc, process, directories: OnceLock::new(), registry, rendering: Mutex::new(()) };
                 metrics.seed();
                 metrics
             }
         }
     };
     (@make IntCounter $name:literal, $help:literal) => { IntCounter::new($name, $help).expect(WELL_FORMED) };
+    (@make Gauge $name:literal, $help:literal) => { Gauge::new($name, $help).expect(WELL_FORMED) };
     (@make IntGauge $name:literal, $help:literal) => { IntGauge::new($name, $help).expect(WELL_FORMED) };
     (@make IntCounterVec $name:literal, $help:literal, $labels:expr) => {
         IntCounterVec::new(Opts::new($name, $help), &$labels).expect(WELL_FORMED)
@@ -104,6 +109,9 @@ metrics! {
     learner_promote_failures: IntCounterVec("etcd_server_learner_promote_failures", ["Reason"]), "Promotions that failed while this member led";
 
     // Metrics that etcd does not have.
+    heartbeat_interval: Gauge("quorate_heartbeat_interval_seconds"), "The setting --heartbeat-interval";
+    election_timeout: Gauge("quorate_election_timeout_seconds"), "The setting --election-timeout";
+    disk_available: IntGauge("quorate_disk_available_bytes"), "Free space on the disk of the data or of the log, whichever is less; -1 if unknown";
     tls_expiry: IntGaugeVec("quorate_tls_expiry_timestamp_seconds", ["port", "kind", "file"]), "When a TLS file expires, in seconds since 1970: the earliest expiry of its certificates or lists";
     connections_closed: IntCounterVec("quorate_client_connections_closed_total", ["reason"]), "Connections that the server closed to free space for others";
     writes_waiting: IntGauge("quorate_writes_waiting"), "Writes that wait for capacity";
@@ -209,11 +217,20 @@ impl Metrics {
     pub fn render(&self) -> String {
         let _one_at_a_time = self.rendering.lock();
         self.process.update();
+        let disks = self.directories.get().into_iter().flatten().filter_map(|path| rustix::fs::statvfs(path).ok());
+        self.disk_available.set(disks.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) as i64).min().unwrap_or(-1));
         let mut text = Vec::new();
         TextEncoder::new()
             .encode(&self.registry.gather(), &mut text)
             .expect("a vector takes every write, and every family has figures");
         String::from_utf8(text).expect("the encoder writes text")
+    }
+
+    /// Reports the settings that `quorate doctor` compares with its measurements.
+    pub fn set_settings(&self, config: &ServerConfig) {
+        self.heartbeat_interval.set(config.heartbeat_interval.as_secs_f64());
+        self.election_timeout.set(config.election_timeout.as_secs_f64());
+        self.directories.get_or_init(|| config.wal_dir.iter().chain([&config.data_dir]).cloned().collect());
     }
 
     /// Sets the label with the member's ID.

@@ -40,13 +40,18 @@ pub async fn server_members(
 /// # Errors
 /// If there are none; with the last failed query as the reason.
 pub async fn client_endpoints(from: &SrvDiscovery) -> Result<Vec<String>, DiscoveryError> {
+    Ok(client_records(from).await?.into_iter().map(|(url, _)| url).collect())
+}
+
+/// Returns the URLs of [`client_endpoints`], each with its record.
+pub async fn client_records(from: &SrvDiscovery) -> Result<Vec<(String, SrvRecord)>, DiscoveryError> {
     let srv_resolver = SrvResolver::new(from.name_server)?;
     let mut endpoints = Vec::new();
     let mut failure = None;
     for tls in [true, false] {
         match srv_resolver.srv(&query_name(CLIENT_SERVICE, tls, from)).await {
             Ok(records) => {
-                endpoints.extend(srv::in_order(records, draw).iter().map(|record: &SrvRecord| record.url(scheme(tls))));
+                endpoints.extend(srv::in_order(records, draw).into_iter().map(|record| (record.url(scheme(tls)), record)));
             }
             Err(error) => failure = Some(error),
         }

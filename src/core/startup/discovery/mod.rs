@@ -19,7 +19,7 @@ use thiserror::Error;
 
 use crate::core::security::tls::connect::UrlRefused;
 
-pub use lookup::{client_endpoints, server_members};
+pub use lookup::{client_endpoints, client_records, server_members};
 pub use service::join;
 
 /// Why the members were not found.
