@@ -1,14 +1,21 @@
 //! `etcdutl`: the commands for snapshot files, under the names that they have in etcd.
 
-use std::process::ExitCode;
+use std::{
+    fs::{File, TryLockError},
+    path::Path,
+    process::ExitCode,
+    time::{Duration, Instant},
+};
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use super::{
+    completion,
     error::{CliError, Kind},
+    gotext::parse_duration,
     output::{Format, Output},
     snapshot::{hashkv, restore, status},
-    version,
+    storage_version, version,
 };
 
 /// Work with snapshots of etcd and quorate; no server is needed
@@ -19,9 +26,9 @@ pub struct Cli {
     #[arg(short, long, global = true, value_name = "FORMAT", default_value = "simple")]
     write_out: String,
 
-    /// Accepted for compatibility with etcd; a file that a server uses is refused without waiting
-    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", hide_default_value = true)]
-    timeout: String,
+    /// How long to wait for an etcd to release its database; 0 for no limit
+    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    timeout: Duration,
 
     #[command(subcommand)]
     verb: Verb,
@@ -32,6 +39,9 @@ enum Verb {
     #[command(subcommand)]
     Snapshot(Snapshot),
     Hashkv(hashkv::Args),
+    Migrate(storage_version::Args),
+    #[command(override_usage = "etcdutl completion <shell>")]
+    Completion(completion::Args),
     /// Print the version
     Version,
 }
@@ -49,12 +59,35 @@ impl Cli {
     pub fn run(self) -> Result<ExitCode, CliError> {
         let format = Format::by_name(&self.write_out);
         let output = Output::new(format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?, false);
+        match &self.verb {
+            Verb::Hashkv(args) => args.args.iter().for_each(|path| wait_until_released(path.as_ref(), self.timeout)),
+            Verb::Migrate(args) => wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout),
+            _ => {}
+        }
         match self.verb {
             Verb::Snapshot(Snapshot::Status(args)) => args.run(&output)?,
             Verb::Snapshot(Snapshot::Restore(args)) => args.run()?,
             Verb::Hashkv(args) => args.run(&output)?,
+            Verb::Migrate(args) => args.run()?,
+            Verb::Completion(args) => args.run("etcdutl")?,
             Verb::Version => version::print_etcd_program("etcdutl")?,
         }
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Responds to a completion script.
+pub fn complete(text: &str) -> Result<(), CliError> {
+    let mut root = Cli::command();
+    root.build();
+    completion::respond(&root, text)
+}
+
+/// Waits for an etcd that is stopping. The command itself reports a missing or locked file.
+fn wait_until_released(path: &Path, limit: Duration) {
+    const POLL: Duration = Duration::from_millis(50);
+    let (Ok(file), began) = (File::open(path), Instant::now()) else { return };
+    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) && (limit.is_zero() || began.elapsed() < limit) {
+        std::thread::sleep(POLL);
     }
 }

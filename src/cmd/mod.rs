@@ -17,7 +17,6 @@
 //! - Shared by the client commands: [`global`] (flags of every command), [`context`], [`client`],
 //!   [`output`], [`key`] and [`gotext`] (the text forms of Go).
 //! - A failure is an [`error::CliError`]. Its kind is the exit code.
-//! - Commands of etcdctl that are not built yet are recognised, and fail with an explanation.
 
 #![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
 
@@ -34,6 +33,8 @@ mod coordination;
 mod defrag;
 mod del;
 mod discovery;
+mod doctor;
+mod downgrade;
 mod elect;
 mod endpoint;
 mod error;
@@ -46,12 +47,15 @@ mod key;
 mod keys;
 mod lease;
 mod lock;
+mod make_mirror;
 mod member;
 mod migrate;
 mod move_leader;
 mod name_server;
 mod options;
 mod output;
+mod overview;
+mod proxy;
 mod put;
 mod recover;
 mod role;
@@ -61,6 +65,8 @@ pub mod serve;
 mod shell;
 mod sim;
 mod snapshot;
+mod status;
+mod storage_version;
 mod terminal;
 mod txn;
 mod user;
@@ -149,6 +155,11 @@ enum Verb {
     User(user::Verb),
     #[command(subcommand)]
     Role(role::Verb),
+    #[command(subcommand)]
+    Downgrade(downgrade::Verb),
+    MakeMirror(make_mirror::Args),
+    Doctor(doctor::Args),
+    Status(status::Args),
     Lock(lock::Args),
     Elect(elect::Args),
     #[command(subcommand)]
@@ -159,9 +170,7 @@ enum Verb {
 }
 
 /// Commands with separate flags instead of the global ones.
-const TOOLS: [&str; 6] = ["serve", "bench", "sim", "recover", "cert", "generate"];
-/// Commands of etcdctl that are not built yet.
-const NOT_BUILT: [&str; 2] = ["downgrade", "make-mirror"];
+const TOOLS: [&str; 8] = ["serve", "gateway", "grpc-proxy", "bench", "sim", "recover", "cert", "generate"];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
@@ -177,12 +186,26 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 /// Runs one of the etcd programs that this binary replaces, if `name` is one of them.
 fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
     match name {
-        "etcd" => Some(serve::run(serve::Program::Etcd, args)),
+        "etcd" => Some(match args.first().and_then(|word| word.to_str()) {
+            Some(proxy @ ("gateway" | "grpc-proxy")) => as_etcd_tool(run_tool(proxy, &args[1..])),
+            _ => serve::run(serve::Program::Etcd, args),
+        }),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
-        "etcdutl" => Some(read_tool(args, etcdutl::Cli::run).unwrap_or_else(|error| error.report())),
         "benchmark" => Some(bench::benchmark::run(args).unwrap_or_else(|error| error.report())),
+        "etcdutl"
+            if let [request, text] = args
+                && request == completion::REQUEST =>
+        {
+            Some(etcdutl::complete(&key::text(text)).map_or_else(|error| error.report(), |()| ExitCode::SUCCESS))
+        }
+        "etcdutl" => Some(as_etcd_tool(read_tool(args, etcdutl::Cli::run).unwrap_or_else(|error| error.report()))),
         _ => None,
     }
+}
+
+/// etcd's tools have no separate exit code for a mistake on the command line.
+fn as_etcd_tool(code: ExitCode) -> ExitCode {
+    if code == ExitCode::from(Kind::Usage.code()) { ExitCode::FAILURE } else { code }
 }
 
 fn quorate(args: &[OsString]) -> ExitCode {
@@ -202,6 +225,8 @@ fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
     let done = match name {
         "serve" => return serve::run(serve::Program::Quorate, args),
         "bench" => read_tool(args, bench::Cli::run),
+        "gateway" => read_tool(args, proxy::gateway::Cli::run),
+        "grpc-proxy" => read_tool(args, proxy::grpc::Cli::run),
         "sim" => read_tool(args, sim::Cli::run),
         "cert" => read_tool(args, cert::Cli::run),
         "recover" => read_tool(args, recover::Cli::run),
@@ -239,7 +264,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     if let [request, text] = args
         && request == completion::REQUEST
     {
-        return completion::respond(personality, &key::text(text)).map(|()| ExitCode::SUCCESS);
+        return completion::respond(&help_definitions(personality), &key::text(text)).map(|()| ExitCode::SUCCESS);
     }
     let root = parser_definitions(personality);
     // Only the full definitions have all names that an error can suggest.
@@ -253,9 +278,6 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         line = Line { help: Some(true), ..command_line::read(&help_definitions(personality), personality, &line.args)? };
     }
     let first = line.path.first().map(String::as_str).unwrap_or_default();
-    if NOT_BUILT.contains(&first) {
-        return Err(not_built(first));
-    }
     if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
         help::print(personality, &line.path, line.help == Some(true))?;
         return Ok(ExitCode::SUCCESS);
@@ -279,7 +301,9 @@ fn commands(personality: Personality) -> Command {
     if personality == Personality::Quorate {
         return root;
     }
-    let root = extensions::without_commands(&root, |name| name == "shell" || keys::Verb::has_subcommand(name));
+    let root = extensions::without_commands(&root, |name| {
+        ["shell", "doctor", "status"].contains(&name) || keys::Verb::has_subcommand(name)
+    });
     let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace"]))
         .mut_subcommand("move-leader", extensions::hide_flags)
@@ -295,6 +319,8 @@ fn definitions(personality: Personality) -> Command {
     if personality == Personality::Quorate {
         let root = root.subcommands([
             serve::command(),
+            proxy::gateway::Cli::command(),
+            proxy::grpc::Cli::command(),
             bench::Cli::command(),
             sim::Cli::command(),
             recover::Cli::command(),
@@ -330,14 +356,10 @@ fn with_args(command: Command, args: &[Arg]) -> Command {
 /// The definitions for parsing. Commands of which only the name is known here are hidden.
 fn parser_definitions(personality: Personality) -> Command {
     let tools = if personality == Personality::Quorate { &TOOLS[..] } else { &[] };
-    let hidden = NOT_BUILT.iter().chain(tools).chain(&["help"]).map(|name| Command::new(name).hide(true));
+    let hidden = tools.iter().chain(&["help"]).map(|name| Command::new(name).hide(true));
     let mut root = commands(personality).subcommands(hidden);
     root.build();
     root
-}
-
-fn not_built(name: &str) -> CliError {
-    CliError::new(Kind::Unsupported, format!("{name} is not built yet"))
 }
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
@@ -381,12 +403,16 @@ fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliE
             Verb::Auth(verb) => verb.run(context).await,
             Verb::User(verb) => verb.run(context).await,
             Verb::Role(verb) => verb.run(context).await,
+            Verb::Downgrade(verb) => verb.run(context).await,
+            Verb::MakeMirror(args) => Box::pin(args.run(context)).await,
+            Verb::Doctor(args) => Box::pin(args.run(context)).await,
+            Verb::Status(args) => Box::pin(args.run(context)).await,
             Verb::Lock(args) => args.run(context).await,
             Verb::Elect(args) => args.run(context).await,
             Verb::Check(verb) => Box::pin(verb.run(context)).await,
             Verb::Version(_) => version::print(context),
             Verb::Options(_) => options::print(context.personality),
-            Verb::Completion(args) => args.run(context),
+            Verb::Completion(args) => args.run(context.personality.program()),
         }
     })
 }
@@ -421,12 +447,5 @@ mod tests {
         let args = ["-w", "json", "ben", "put", "--nosuch"].map(OsString::from);
         let line = command_line::read(&parser_definitions(Personality::Quorate), Personality::Quorate, &args).unwrap();
         assert_eq!((line.path, line.args), (vec!["bench".to_owned()], ["-w", "json", "put", "--nosuch"].map(Into::into).into()));
-    }
-
-    #[test]
-    fn commands_not_built_are_reported_by_name() {
-        let args = ["make-mirror", "x", "-w"].map(OsString::from);
-        let refused = try_client(Personality::Etcdctl, &args).unwrap_err();
-        assert_eq!((refused.kind(), refused.to_string().as_str()), (Kind::Unsupported, "make-mirror is not built yet"));
     }
 }

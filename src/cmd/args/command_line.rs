@@ -336,11 +336,16 @@ fn unknown_command(command: &Command, name: &str) -> CliError {
 }
 
 /// The known name most similar to the given one, if the similarity is above 0.8 or they differ by
-/// one typing mistake.
+/// one typing mistake. The latter counts more.
 fn nearest<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     known
-        .map(|candidate| (strsim::jaro_winkler(name, candidate), candidate))
-        .filter(|(likeness, candidate)| *likeness > 0.8 || strsim::osa_distance(name, candidate) == 1)
+        .map(|candidate| {
+            (
+                if strsim::osa_distance(name, candidate) == 1 { 1.0 } else { 0.0 } + strsim::jaro_winkler(name, candidate),
+                candidate,
+            )
+        })
+        .filter(|(likeness, _)| *likeness > 0.8)
         .max_by(|a, b| a.0.total_cmp(&b.0))
         .map(|(_, candidate)| candidate)
 }

@@ -161,6 +161,19 @@ impl Global {
         usize::try_from(self.max_recv_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(RESPONSE_BYTES_MAX)
     }
 
+    /// Asks for the user's password if it is missing, so that clients made from these flags do not.
+    ///
+    /// # Errors
+    /// The password cannot be read: exit code 128.
+    pub fn with_password(mut self, prompt: &str) -> Result<Self, CliError> {
+        if self.asks_for_password() {
+            let asked = crate::cmd::terminal::ask_password(prompt);
+            let password = asked.map_err(|error| CliError::bad_args(format!("failed to ask for the password: {error}")))?;
+            self.user = format!("{}:{password}", self.user);
+        }
+        Ok(self)
+    }
+
     /// Whether endpoints without a scheme use TLS. Source: etcd's client.
     pub fn tls_by_default(&self) -> bool {
         let has_files = [&self.cert, &self.key, &self.cacert].iter().any(|path| !path.is_empty());

@@ -49,6 +49,12 @@ impl Client {
         Some(connection)
     }
 
+    /// Returns a connector to an endpoint, with this client's TLS settings.
+    pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
+        let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
+        Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
+    }
+
     async fn choose_endpoint(&self) -> Option<(usize, Connection)> {
         let (first, count) = (self.state.lock().next, self.endpoints.len());
         let mut untried = (first..first + count).map(|at| at % count);
@@ -85,8 +91,7 @@ impl Client {
 
     async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
         self.debug(|| format!("dialing {endpoint}"));
-        let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
-        let connector = Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())?;
+        let connector = self.connector(endpoint)?;
         let channel = Endpoint::from(connector.uri())
             .http2_keep_alive_interval(self.global.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.global.keepalive_timeout)

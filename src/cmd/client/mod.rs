@@ -14,6 +14,7 @@
 mod address;
 mod advice;
 mod dial;
+mod http_page;
 mod login;
 
 use super::{
@@ -23,6 +24,7 @@ use super::{
 };
 use crate::core::security::tls::ClientTls;
 pub use address::{address, discover_endpoints};
+pub use http_page::fetch_page;
 use login::Login;
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::{

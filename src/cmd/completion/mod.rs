@@ -6,16 +6,14 @@
 pub mod candidates;
 
 use super::{
-    Personality,
     args::{
         command_line::Line,
         global::{self, Global},
         operands::Operand,
     },
     client::{self, Client},
-    context::Context,
     error::{CliError, Kind},
-    help_definitions, key, output,
+    key, output,
 };
 use candidates::Candidates;
 use std::{env, ffi::OsString};
@@ -47,10 +45,10 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self, context: &Context) -> Result<(), CliError> {
+    pub fn run(self, program: &str) -> Result<(), CliError> {
         let refusal = |text| CliError::new(Kind::General, text).hint("Name a shell: bash, zsh, fish or powershell");
         let [name] = &self.args[..] else { return Err(refusal(format!("accepts 1 arg(s), received {}", self.args.len()))) };
-        let (name, program) = (key::text(name), context.personality.program());
+        let name = key::text(name);
         let Some(shell) = SHELLS.iter().find(|shell| shell.name == name) else {
             return Err(refusal(format!("invalid argument {name:?} for \"{program} completion\"")));
         };
@@ -59,12 +57,12 @@ impl Args {
 }
 
 /// Prints the candidates for the last word of a command line.
-pub fn respond(personality: Personality, text: &str) -> Result<(), CliError> {
+pub fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> {
     // The mark makes a word of the empty text after a space. The last word may be in open quotes.
     let words = ["", "'", "\""].iter().find_map(|quote| shlex::split(&format!("{text}\0{quote}"))).unwrap_or_default();
     let [_program, before @ .., word] = &words[..] else { return Ok(()) };
     let (before, word) = (before.iter().map(OsString::from).collect::<Vec<_>>(), word.trim_end_matches('\0'));
-    let names = match candidates::find(&help_definitions(personality), &before, word) {
+    let names = match candidates::find(root, &before, word) {
         Candidates::Known(names) => names,
         // Wrong flags are reported when the line is run.
         Candidates::Live(operand, line) => look_up(operand, line, word).unwrap_or_default(),

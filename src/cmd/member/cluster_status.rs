@@ -204,6 +204,9 @@ async fn fetch_status(
         version: status.version,
         db_size: status.db_size,
         db_size_in_use: status.db_size_in_use,
+        quota: status.db_size_quota,
+        revision: header.revision,
+        errors: status.errors,
         // A learner does not serve linearizable reads.
         read_error: if is_learner { None } else { check_read(&client, deadline).await },
     })

@@ -13,7 +13,7 @@
 //! used, so guided changes work on clusters of etcd too.
 
 mod add;
-mod cluster_status;
+pub mod cluster_status;
 mod describe;
 mod failures;
 mod guided;
@@ -24,7 +24,7 @@ mod promote;
 mod remove;
 mod replace;
 mod update;
-mod view;
+pub mod view;
 
 use super::{
     context::Context,

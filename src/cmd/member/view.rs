@@ -53,6 +53,11 @@ pub struct MemberStatus {
     pub db_size: i64,
     /// Bytes in use of the database file.
     pub db_size_in_use: i64,
+    /// Limit of the database's size; 0 if the server does not report it.
+    pub quota: i64,
+    pub revision: i64,
+    /// Active alarms and other errors, in the server's words.
+    pub errors: Vec<String>,
     /// Why it cannot serve linearizable reads.
     pub read_error: Option<String>,
 }

@@ -96,6 +96,7 @@ impl Printer for Fields {
             | Reply::MemberRemove { .. }
             | Reply::MemberUpdate { .. }
             | Reply::MemberPromote { .. }
+            | Reply::Downgrade { .. }
             | Reply::MoveLeader { .. } => return Err(unsupported("fields")),
         }
         Ok(())

@@ -62,6 +62,7 @@ impl Printer for Json {
                 encode::line(out, &non_empty(list.iter().map(|(endpoint, reply)| HashKv { endpoint, reply: plain(reply) })))
             }
             Reply::MoveLeader { reply, .. } => encode::line(out, &plain(reply)),
+            Reply::Downgrade { reply, .. } => encode::line(out, &plain(reply)),
             Reply::Alarm(reply) => encode::line(out, &plain(reply)),
             Reply::Auth(reply) => {
                 let (name, encoded) = auth::message(reply);

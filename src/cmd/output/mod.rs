@@ -48,10 +48,10 @@ pub use reply_rows::{event_cell, key_row};
 use super::error::{CliError, Kind};
 use crate::core::offline::snapshot::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{
-    AlarmResponse, DeleteRangeResponse, HashKvResponse, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesResponse,
-    LeaseRevokeResponse, LeaseTimeToLiveResponse, MemberAddResponse, MemberListResponse, MemberPromoteResponse,
-    MemberRemoveResponse, MemberUpdateResponse, MoveLeaderResponse, PutResponse, RangeResponse, ResponseHeader, StatusResponse,
-    TxnResponse, WatchResponse,
+    AlarmResponse, DeleteRangeResponse, DowngradeResponse, HashKvResponse, LeaseGrantResponse, LeaseKeepAliveResponse,
+    LeaseLeasesResponse, LeaseRevokeResponse, LeaseTimeToLiveResponse, MemberAddResponse, MemberListResponse,
+    MemberPromoteResponse, MemberRemoveResponse, MemberUpdateResponse, MoveLeaderResponse, PutResponse, RangeResponse,
+    ResponseHeader, StatusResponse, TxnResponse, WatchResponse,
 };
 use std::io::{self, Write};
 
@@ -160,6 +160,11 @@ pub enum Reply<'r> {
         reply: &'r MoveLeaderResponse,
     },
     Alarm(&'r AlarmResponse),
+    Downgrade {
+        /// The name of the subcommand.
+        step: &'static str,
+        reply: &'r DowngradeResponse,
+    },
     /// Summary of a snapshot file.
     FileStatus(&'r FileStatus),
     /// HashKV of a snapshot file.

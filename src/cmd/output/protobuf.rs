@@ -30,6 +30,7 @@ impl Printer for Protobuf {
             Reply::MemberPromote { reply, .. } => reply.encode_to_vec(),
             Reply::MemberList(reply) => reply.encode_to_vec(),
             Reply::MoveLeader { reply, .. } => reply.encode_to_vec(),
+            Reply::Downgrade { reply, .. } => reply.encode_to_vec(),
             Reply::Alarm(reply) => reply.encode_to_vec(),
             Reply::Auth(reply) => auth::message(reply).1,
             // Like etcdctl, prints only the header of lease replies.

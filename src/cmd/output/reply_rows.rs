@@ -86,6 +86,7 @@ pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
         Reply::HashKv(list) => {
             each(list, |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => of.hash_revision])
         }
+        Reply::Downgrade { step, reply } => vec![row!["step" => step, "cluster_version" => reply.version.as_str()]],
         Reply::MoveLeader { from, to, .. } => vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]],
         Reply::Alarm(reply) => each(
             &reply.alarms,

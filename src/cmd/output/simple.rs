@@ -67,6 +67,7 @@ impl Simple {
             Reply::Status(list) => joined(out, &rows::status(list).rows),
             Reply::HashKv(list) => joined(out, &rows::hashes(list).rows),
             Reply::MoveLeader { from, to, .. } => writeln!(out, "Leadership transferred from {from:x} to {to:x}"),
+            Reply::Downgrade { step, reply } => writeln!(out, "Downgrade {step} success, cluster version {}", reply.version),
             Reply::FileStatus(status) => joined(out, &rows::file_status(status).rows),
             Reply::FileHash(hash) => joined(out, &rows::file_hash(hash).rows),
             Reply::Auth(reply) => auth::simple(out, reply),

@@ -49,8 +49,6 @@ pub enum ConfigError {
     FileValue { path: PathBuf, key: String, expected: String },
     #[error("\"{0}\" is not a flag: flags begin with --, and a server takes nothing else")]
     Leftover(String),
-    #[error("the subcommand \"{0}\" is not built yet")]
-    SubcommandNotBuilt(String),
     #[error("--{flag} is set, but {feature} is not built yet; leave it at its default of \"{default}\"")]
     NotBuilt { flag: &'static str, feature: &'static str, default: &'static str },
     #[error("--{flag} is refused: {why}")]
@@ -267,7 +265,6 @@ fn cluster_token(settings: &Settings, source: &ClusterSource) -> String {
 
 fn refuse_leftover(settings: &Settings) -> Result<(), ConfigError> {
     match settings.leftover.first() {
-        Some(word) if word == "gateway" || word == "grpc-proxy" => Err(ConfigError::SubcommandNotBuilt(word.clone())),
         Some(word) => Err(ConfigError::Leftover(word.clone())),
         None => Ok(()),
     }
@@ -627,7 +624,6 @@ mod tests {
     #[test]
     fn unexpected_arguments_are_refused() {
         assert_eq!(refusal(&["start"]), "\"start\" is not a flag: flags begin with --, and a server takes nothing else");
-        assert_eq!(refusal(&["gateway", "start"]), "the subcommand \"gateway\" is not built yet");
     }
 
     #[test]

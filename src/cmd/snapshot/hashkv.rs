@@ -17,7 +17,7 @@ use crate::{
 pub struct Args {
     /// Snapshot to read
     #[arg(value_name = "FILE", num_args = 0..)]
-    args: Vec<OsString>,
+    pub args: Vec<OsString>,
 
     /// Newest revision to hash, 0 for the last one
     #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]

@@ -5,9 +5,9 @@
 //! - [`stream`] keeps the watches alive when connections are lost.
 //! - [`exec`] runs the command for an event.
 
-mod args;
+pub mod args;
 mod exec;
-mod stream;
+pub mod stream;
 
 use super::{
     client::RpcError,

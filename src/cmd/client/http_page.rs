@@ -1,0 +1,44 @@
+//! Fetches a page such as `/metrics` from the client port of a member.
+
+use std::{future::poll_fn, time::Duration};
+
+use anyhow::{Context, anyhow, ensure};
+use http::{Request, Response, header::HOST};
+use http_body_util::{BodyExt, Limited};
+use hyper_util::rt::TokioIo;
+use tonic::{body::Body, transport::Endpoint};
+use tower_service::Service;
+
+use crate::core::security::tls::connect::Connector;
+
+/// A larger page is an error.
+const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Fetches a page over a new connection.
+///
+/// # Errors
+/// No complete and successful response arrives in time.
+pub async fn fetch_page(connector: &Connector, path: &str, within: Duration) -> anyhow::Result<Response<String>> {
+    let fetching = async {
+        let (head, body) = send(connector, path).await?.into_parts();
+        ensure!(head.status.is_success(), "{path}: {}", head.status);
+        let body = Limited::new(body, PAGE_BYTES_MAX).collect().await.map_err(|error| anyhow!(error))?;
+        Ok(Response::from_parts(head, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
+    };
+    tokio::time::timeout(within, Box::pin(fetching)).await.ok().context("no answer in time")?
+}
+
+async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body>> {
+    let uri = connector.uri();
+    // Our TLS handshake asks for HTTP/2. Without TLS, etcd takes all HTTP/2 for gRPC.
+    if uri.scheme_str() == Some("https") {
+        let mut channel = Endpoint::from(uri).connect_with_connector(connector.clone()).await?;
+        poll_fn(|context| channel.poll_ready(context)).await?;
+        return Ok(channel.call(Request::get(path).body(Body::empty())?).await?);
+    }
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(connector.connect().await?)).await?;
+    // A failure of the connection also fails the request.
+    tokio::spawn(connection);
+    let request = Request::get(path).header(HOST, uri.authority().context("the URL has no host")?.as_str()).body(Body::empty())?;
+    Ok(sender.send_request(request).await?.map(Body::new))
+}

@@ -1,0 +1,149 @@
+//! Collects the facts about a member. Times are in seconds.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, LeaseRevokeRequest, StatusRequest};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Code;
+
+use super::metrics::{Metrics, label};
+use crate::{
+    cmd::{
+        args::global::Global,
+        client::{Client, Retry, fetch_page},
+        member::view::MemberStatus,
+    },
+    core::{clock, security::tls::connect::Connector},
+};
+
+/// Measurements are repeated at this interval, for this long. The `Date` header has whole seconds,
+/// and the moment at which it changes gives the member's time to about one interval.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const SAMPLING_TIME: Duration = Duration::from_millis(1100);
+/// Time for a hash, in addition to the command's timeout.
+const HASH_TIME: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    pub name: String,
+    pub status: MemberStatus,
+    /// The metrics before and after the measurements. Empty if they are not available.
+    pub earlier_metrics: Metrics,
+    pub metrics: Metrics,
+    /// The arguments of the server, if it shows them.
+    pub command_line: Vec<String>,
+    /// Times of requests that the member answers alone, and of those that pass through the log.
+    pub round_trips: Vec<f64>,
+    pub commits: Vec<f64>,
+    /// The least and the most that the member's clock is ahead of ours.
+    pub clock_offset: Option<(f64, f64)>,
+    /// TLS files with the time until they expire.
+    pub certificates: Vec<(String, f64)>,
+    /// `None` if it was not requested.
+    pub hash: Option<Result<HashKvResponse, String>>,
+    /// Why measurements have failed.
+    pub failures: Vec<String>,
+}
+
+pub async fn member(client: &Client, global: &Global, name: &str, status: &MemberStatus, may_write: bool) -> Facts {
+    let mut facts = Facts { name: name.to_owned(), status: status.clone(), ..Facts::default() };
+    let Some(connector) = facts.keep("connection", client.connector(&status.endpoint).map_err(anyhow::Error::msg)) else {
+        return facts;
+    };
+    let within = global.command_timeout;
+    let page = async |path| fetch_page(&connector, path, within).await.map(http::Response::into_body);
+    facts.earlier_metrics = Metrics(facts.keep("metrics", page("/metrics").await).unwrap_or_default());
+    let (latencies, offset) = tokio::join!(Box::pin(latencies(client, may_write, &mut facts)), clock_offset(&connector, within));
+    facts.keep("latency", latencies);
+    facts.clock_offset = facts.keep("clock", offset);
+    if !facts.earlier_metrics.0.is_empty() {
+        facts.metrics = Metrics(facts.keep("metrics", page("/metrics").await).unwrap_or_default());
+    }
+    facts.command_line = facts.keep("flags", page("/debug/vars").await.and_then(|page| command_line(&page))).unwrap_or_default();
+    let certificates = certificates(&connector, &facts.metrics, within).await;
+    facts.certificates = facts.keep("certificate", certificates).unwrap_or_default();
+    facts
+}
+
+/// Asks the members for their hashes at a revision that all of them have.
+pub async fn hashes(members: Vec<(&Client, &mut Facts)>) {
+    let revision = members.iter().map(|(_, facts)| facts.status.revision).min().unwrap_or(0);
+    let hashing = members.into_iter().map(async |(client, facts)| {
+        let deadline = Some(client.deadline() + HASH_TIME);
+        let hash = client.call_until(deadline, Retry::AtMostOnce, HashKvRequest { revision }, async |connection, request| {
+            connection.maintenance().hash_kv(request).await
+        });
+        facts.hash =
+            Some(hash.await.map(|hash| HashKvResponse { hash_revision: revision, ..hash }).map_err(|error| error.to_string()));
+    });
+    join_all(hashing).await;
+}
+
+impl Facts {
+    /// Returns the result of a measurement, or records its failure.
+    fn keep<T>(&mut self, what: &str, result: anyhow::Result<T>) -> Option<T> {
+        result.map_err(|error| self.failures.push(format!("{what}: {error:#}"))).ok()
+    }
+}
+
+async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyhow::Result<()> {
+    let connection = client.connection(client.deadline()).await.map_err(anyhow::Error::msg)?;
+    let (mut maintenance, mut leases) = (connection.clone().maintenance(), connection.lease());
+    let end = Instant::now() + SAMPLING_TIME;
+    loop {
+        let sent = Instant::now();
+        tokio::time::timeout_at(client.deadline(), maintenance.status(StatusRequest {})).await??;
+        facts.round_trips.push(sent.elapsed().as_secs_f64());
+        if may_write {
+            // No lease has the id 0. The request is written to the log, and then changes nothing.
+            let sent = Instant::now();
+            match tokio::time::timeout_at(client.deadline(), leases.lease_revoke(LeaseRevokeRequest { id: 0 })).await? {
+                Err(status) if status.code() != Code::NotFound => anyhow::bail!("{}", status.message()),
+                _ => facts.commits.push(sent.elapsed().as_secs_f64()),
+            }
+        }
+        if Instant::now() >= end {
+            return Ok(());
+        }
+        sleep(SAMPLE_INTERVAL).await;
+    }
+}
+
+async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result<(f64, f64)> {
+    let (mut least, mut most, end) = (f64::MIN, f64::MAX, Instant::now() + SAMPLING_TIME);
+    loop {
+        let sent = now();
+        let page = fetch_page(connector, "/version", within).await?;
+        let date = page.headers().get(http::header::DATE).ok_or_else(|| anyhow::anyhow!("the response has no date"))?;
+        let second = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(date.as_bytes())?.as_second() as f64;
+        (least, most) = (least.max(second - now()), most.min(second + 1.0 - sent));
+        if Instant::now() >= end {
+            // The bounds cross if the server has reused an old date.
+            return Ok((least.min(most), most.max(least)));
+        }
+        sleep(SAMPLE_INTERVAL).await;
+    }
+}
+
+fn command_line(page: &str) -> anyhow::Result<Vec<String>> {
+    let variables: serde_json::Value = serde_json::from_str(page)?;
+    Ok(serde_json::from_value(variables["cmdline"].clone())?)
+}
+
+/// Quorate reports all its TLS files. Of etcd, only the client port's certificate is visible.
+async fn certificates(connector: &Connector, metrics: &Metrics, within: Duration) -> anyhow::Result<Vec<(String, f64)>> {
+    let reported = metrics.series("quorate_tls_expiry_timestamp_seconds");
+    let mut files: Vec<_> =
+        reported.map(|(labels, until)| (label(labels, "file").unwrap_or(labels).to_owned(), until - now())).collect();
+    if files.is_empty()
+        && let Some(until) = timeout(within, connector.connect()).await??.peer_expiry()
+    {
+        files.push(("the certificate of the client port".to_owned(), until as f64 - now()));
+    }
+    Ok(files)
+}
+
+fn now() -> f64 {
+    clock::unix_millis() as f64 / 1000.0
+}

@@ -1,0 +1,142 @@
+//! The checks of a single member. Times are in seconds. `docs/doctor.md` lists the thresholds.
+
+use super::{
+    finding::{Finding, Verdict, millis},
+    measure::Facts,
+    metrics::{Metrics, label},
+};
+use crate::cmd::gotext::human_bytes;
+
+const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
+const PEER_ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";
+const DAY: f64 = 86_400.0;
+
+/// Returns `None` if a measurement is missing.
+type Check = fn(&Facts) -> Option<Verdict>;
+
+const CHECKS: [(&str, Check); 6] = [
+    ("space", space),
+    ("disk", disk),
+    ("network", network),
+    ("timeouts", timeouts),
+    ("certificates", certificates),
+    ("files", files),
+];
+
+pub fn run(members: &[Facts]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let remedy = "Run again when the member is healthy and serves HTTP on its client port.";
+    for (name, check) in CHECKS {
+        for member in members {
+            let verdict = check(member).unwrap_or_else(|| Verdict::unknown("the measurement is missing", remedy));
+            findings.push(verdict.of(name, Some(&member.name)));
+        }
+    }
+    for member in members.iter().filter(|member| !member.failures.is_empty()) {
+        findings.push(Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)));
+    }
+    findings
+}
+
+fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
+    let bytes = |bytes: f64| human_bytes(bytes as u64);
+    let (size, in_use) = (status.db_size as f64, status.db_size_in_use as f64);
+    let quota = if status.quota == 0 { metrics.value("etcd_server_quota_backend_bytes")? } else { status.quota as f64 };
+    let (share, limit) = if quota > 0.0 { (size / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
+    let free = metrics.value("quorate_disk_available_bytes").filter(|free| *free >= 0.0);
+    let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
+    let shrink = "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.";
+    let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
+        .critical_if(free.is_some_and(|free| free < 256e6), "Free space on the disk now: the member stops when it is full.")
+        .critical_if(share >= 0.95, shrink)
+        .warning_if(free.is_some_and(|free| free < in_use), "Free space on the disk: a snapshot from the leader would not fit.")
+        .warning_if(share >= 0.8, shrink)
+        .note_if(size > 100e6 && in_use < size / 2.0, "Run `quorate defrag` to give the unused space back.");
+    Some(verdict)
+}
+
+fn disk(member: &Facts) -> Option<Verdict> {
+    let (sync, when) = sync_time(member)?;
+    let count = member.metrics.value(&format!("{SYNC}_count"))?;
+    let stalls = count - member.metrics.value(&format!("{SYNC}_bucket{{le=\"0.128\"}}")).unwrap_or(count);
+    let remedy = "Put the data directory or --wal-dir on an SSD that no other busy program uses.";
+    let verdict = Verdict::ok(format!("sync {} {when}; {stalls} of {count} took over 128 ms", millis(sync)))
+        .warning_if(sync > 0.025 || (stalls >= 5.0 && stalls > count / 100.0), remedy)
+        .critical_if(sync > 0.5, remedy);
+    Some(verdict)
+}
+
+fn network(member: &Facts) -> Option<Verdict> {
+    let mut parts = vec![format!("from here {}", millis(median(&member.round_trips)?))];
+    let (peer, commit) = (peer_round_trip(&member.metrics), median(&member.commits));
+    parts.extend(peer.map(|(_, time)| format!("peers {}", millis(time))));
+    parts.extend(commit.map(|time| format!("commit {}", millis(time))));
+    let (slowest, time) = peer.unwrap_or_default();
+    let verdict = Verdict::ok(parts.join(", "))
+        .warning_if(time > 0.05, &format!("Check the link to member {slowest}, or move the members closer together."))
+        .warning_if(commit.is_some_and(|time| time > 0.5), "Writes are slow. Check the leader's load, disk and network.");
+    Some(verdict)
+}
+
+fn timeouts(member: &Facts) -> Option<Verdict> {
+    let setting = |metric, flag| member.metrics.value(metric).or_else(|| Some(flag_value(&member.command_line, flag)? / 1000.0));
+    let heartbeat = setting("quorate_heartbeat_interval_seconds", "heartbeat-interval");
+    let election = setting("quorate_election_timeout_seconds", "election-timeout");
+    // etcd does not show settings from a file or from the environment.
+    let assumed = if heartbeat.is_some() && election.is_some() { "" } else { " (defaults assumed)" };
+    let (heartbeat, election) = (heartbeat.unwrap_or(0.1), election.unwrap_or(1.0));
+    let latency = peer_round_trip(&member.metrics).unwrap_or_default().1.max(sync_time(member)?.0);
+    let advised = (latency * 15.0).ceil() * 100.0;
+    let remedy = format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
+    let evidence =
+        format!("heartbeat {}, election {}{assumed}; latency {}", millis(heartbeat), millis(election), millis(latency));
+    Some(
+        Verdict::ok(evidence)
+            .warning_if(heartbeat < latency || election < 10.0 * latency, &remedy)
+            .critical_if(election < 2.0 * latency, &remedy),
+    )
+}
+
+fn certificates(member: &Facts) -> Option<Verdict> {
+    let Some((file, left)) = member.certificates.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else {
+        let is_plain = ["http:", "unix:"].iter().any(|scheme| member.status.endpoint.starts_with(scheme));
+        return is_plain.then(|| Verdict::ok("the client port does not use TLS"));
+    };
+    let days = left / DAY;
+    let evidence = if days < 0.0 { format!("{file} has expired") } else { format!("{file} expires in {days:.0} days") };
+    let remedy = "Replace the file with a renewed one. `quorate cert check` tests it.";
+    Some(Verdict::ok(evidence).warning_if(days < 30.0, remedy).critical_if(days < 7.0, remedy))
+}
+
+fn files(member: &Facts) -> Option<Verdict> {
+    let (open, limit) = (member.metrics.value("process_open_fds")?, member.metrics.value("process_max_fds")?);
+    let remedy = "Raise the limit of open files, with systemd by LimitNOFILE=65536.";
+    let verdict = Verdict::ok(format!("{open} of {limit} open"));
+    Some(verdict.warning_if(open >= 0.8 * limit || limit <= 1024.0, remedy).critical_if(open >= 0.95 * limit, remedy))
+}
+
+/// Returns the mean time of a sync during the measurement, or since the start if there was none.
+fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
+    let recent = member.metrics.mean_since(&member.earlier_metrics, SYNC, "").map(|time| (time, "now"));
+    recent.or_else(|| Some((member.metrics.mean_since(&Metrics::default(), SYNC, "")?, "since the start")))
+}
+
+/// Returns the peer with the longest mean round trip, and that time.
+fn peer_round_trip(metrics: &Metrics) -> Option<(&str, f64)> {
+    let means = metrics.series("etcd_network_peer_round_trip_time_seconds_count").filter_map(|(labels, _)| {
+        Some((label(labels, "To")?, metrics.mean_since(&Metrics::default(), PEER_ROUND_TRIP, labels)?))
+    });
+    means.max_by(|a, b| a.1.total_cmp(&b.1))
+}
+
+/// Returns the last value of `--name=value` or `--name value`.
+fn flag_value(command_line: &[String], name: &str) -> Option<f64> {
+    let words: Vec<_> = command_line.iter().flat_map(|word| word.split('=')).collect();
+    words.windows(2).rfind(|pair| pair[0].trim_start_matches('-') == name)?[1].parse().ok()
+}
+
+fn median(times: &[f64]) -> Option<f64> {
+    let mut times = times.to_vec();
+    times.sort_by(f64::total_cmp);
+    times.get(times.len() / 2).copied()
+}

@@ -1,0 +1,173 @@
+//! The responses to recent serializable reads.
+//!
+//! A read reserves its entry before it is forwarded. A write removes reservations too, so a slow
+//! read cannot store a value that the write has replaced.
+
+use std::{
+    collections::HashMap,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+
+use super::wire::Caller;
+
+/// Limits of the cache. The oldest entries are removed to keep them.
+const ENTRIES_MAX: usize = 2048;
+const BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// A caller and its encoded request.
+pub type Name = (Caller, Bytes);
+
+#[derive(Default)]
+pub struct Cache {
+    entries: HashMap<Name, Entry>,
+    bytes: usize,
+    lifetime: Duration,
+    pub hits: u64,
+    pub misses: u64,
+}
+
+struct Entry {
+    keys: Keys,
+    /// The number of the miss that reserved it.
+    ticket: u64,
+    reserved_at: Instant,
+    response: Option<Bytes>,
+    bytes: usize,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Lookup {
+    Hit(Bytes),
+    /// Has the ticket for [`Cache::fill`].
+    Miss(u64),
+}
+
+/// The keys from `start` to before `end`.
+pub struct Keys {
+    start: Bytes,
+    end: Option<Bytes>,
+}
+
+impl Keys {
+    /// Reads the key and range end of a request.
+    pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
+        let end = match range_end[..] {
+            [] => Some([&key[..], &[0]].concat().into()),
+            [0] => None,
+            _ => Some(range_end.clone()),
+        };
+        Self { start: key.clone(), end }
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.end.as_ref().is_none_or(|end| other.start < *end) && other.end.as_ref().is_none_or(|end| self.start < *end)
+    }
+}
+
+impl Cache {
+    pub fn new(lifetime: Duration) -> Self {
+        Self { lifetime, ..Self::default() }
+    }
+
+    pub fn entry_count(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub fn look_up(&mut self, name: &Name, keys: Keys, now: Instant) -> Lookup {
+        let fresh = self.entries.get(name).filter(|entry| now.duration_since(entry.reserved_at) < self.lifetime);
+        if let Some(response) = fresh.and_then(|entry| entry.response.clone()) {
+            self.hits += 1;
+            return Lookup::Hit(response);
+        }
+        self.misses += 1;
+        if let Some(reserved) = fresh {
+            return Lookup::Miss(reserved.ticket);
+        }
+        if !self.lifetime.is_zero() {
+            let entry = Entry { keys, ticket: self.misses, reserved_at: now, response: None, bytes: name.1.len() };
+            self.bytes += entry.bytes;
+            self.bytes -= self.entries.insert(name.clone(), entry).map_or(0, |expired| expired.bytes);
+            self.keep_limits();
+        }
+        Lookup::Miss(self.misses)
+    }
+
+    /// Stores a response, if its reservation still exists.
+    pub fn fill(&mut self, name: &Name, ticket: u64, response: &Bytes) {
+        if let Some(entry) = self.entries.get_mut(name).filter(|entry| entry.ticket == ticket && entry.response.is_none()) {
+            entry.response = Some(response.clone());
+            entry.bytes += response.len();
+            self.bytes += response.len();
+            self.keep_limits();
+        }
+    }
+
+    pub fn invalidate(&mut self, written: &Keys) {
+        self.remove(|entry| entry.keys.overlaps(written));
+    }
+
+    pub fn clear(&mut self) {
+        self.remove(|_| true);
+    }
+
+    /// Removes the older half at a time, so that most reads need no search.
+    fn keep_limits(&mut self) {
+        while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
+            let middle = self.entries.values().map(|entry| entry.ticket).min().unwrap_or(0).midpoint(self.misses);
+            self.remove(|entry| entry.ticket <= middle);
+        }
+    }
+
+    fn remove(&mut self, matches: impl Fn(&Entry) -> bool) {
+        self.bytes -= self.entries.extract_if(|_, entry| matches(entry)).map(|(_, entry)| entry.bytes).sum::<usize>();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIFETIME: Duration = Duration::from_secs(1);
+
+    fn name(key: usize) -> Name {
+        (Caller::default(), key.to_string().into())
+    }
+
+    fn keys(key: usize) -> Keys {
+        Keys::new(&name(key).1, &Bytes::new())
+    }
+
+    fn miss(cache: &mut Cache, key: usize, now: Instant) -> u64 {
+        let Lookup::Miss(ticket) = cache.look_up(&name(key), keys(key), now) else { panic!("{key} is cached") };
+        ticket
+    }
+
+    #[test]
+    fn read_that_overlaps_a_write_is_not_stored_and_entries_expire() {
+        let (mut cache, now) = (Cache::new(LIFETIME), Instant::now());
+        let before = miss(&mut cache, 1, now);
+        cache.invalidate(&keys(1));
+        let after = miss(&mut cache, 1, now);
+        cache.fill(&name(1), before, &"old".into());
+        cache.fill(&name(1), after, &"new".into());
+        cache.invalidate(&keys(10));
+        assert_eq!(cache.look_up(&name(1), keys(1), now), Lookup::Hit("new".into()));
+        miss(&mut cache, 1, now + LIFETIME);
+    }
+
+    #[test]
+    fn limits_are_kept() {
+        for (response, most) in [(Bytes::new(), ENTRIES_MAX), (vec![0; BYTES_MAX / 64].into(), 64)] {
+            let (mut cache, now) = (Cache::new(LIFETIME), Instant::now());
+            for key in 0..2 * most {
+                let ticket = miss(&mut cache, key, now);
+                cache.fill(&name(key), ticket, &response);
+                assert!((1..=most).contains(&cache.entry_count()));
+            }
+            cache.clear();
+            assert_eq!(cache.bytes, 0);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Decides for each gRPC method how it is forwarded.
+
+use std::{future::ready, sync::Arc, time::Instant};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use tonic::{
+    Request, Response, Status, Streaming,
+    body::Body,
+    server::{Grpc, StreamingService},
+};
+
+use super::{
+    Proxy, kv, registry,
+    upstream::{for_client, only_message},
+    watch,
+    wire::{Call, Responses, Unchanged},
+};
+
+/// Other services are refused, because the namespace does not know their keys.
+const PACKAGES: [&str; 4] = ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb.", "/grpc.health.v1.Health/Check"];
+/// Headers that describe the client's bytes, not those that the proxy sends and understands.
+const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accept-encoding"];
+/// Bytes by which a request may exceed the limit and still get the error that Go's clients know.
+const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
+
+pub async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
+    let (request_bytes_max, _) = proxy.flags.message_limits();
+    let method = Method { proxy, path: request.uri().path().to_owned() };
+    Grpc::new(Unchanged)
+        .max_decoding_message_size(request_bytes_max.saturating_add(OVERSIZE_BYTES))
+        .streaming(method, request)
+        .await
+}
+
+struct Method {
+    proxy: Arc<Proxy>,
+    path: String,
+}
+
+impl StreamingService<Bytes> for Method {
+    type Response = Bytes;
+    type ResponseStream = Responses;
+    type Future = BoxFuture<'static, Result<Response<Responses>, Status>>;
+
+    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
+        let (mut metadata, _, requests) = request.into_parts();
+        for name in NOT_FORWARDED {
+            metadata.remove(name);
+        }
+        let (proxy, call) = (Arc::clone(&self.proxy), Call { path: self.path.clone(), metadata });
+        Box::pin(async move {
+            let began = Instant::now();
+            let responses = forward(&proxy, &call, requests).await;
+            if proxy.flags.experimental_enable_grpc_logging {
+                let error = responses.as_ref().err().map(Status::message);
+                tracing::info!(method = call.path, took = ?began.elapsed(), error, "forwarded a call");
+            }
+            responses.map(Response::new)
+        })
+    }
+}
+
+async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) -> Result<Responses, Status> {
+    if !PACKAGES.iter().any(|package| call.path.starts_with(package)) {
+        return Err(Status::unimplemented(format!("the proxy does not forward {}", call.path)));
+    }
+    let responses = match call.method() {
+        "Watch" => return Ok(watch::serve(Arc::clone(proxy), call.clone(), requests)),
+        "LeaseKeepAlive" => keep_alive(Arc::clone(proxy), call.clone(), requests),
+        "RangeStream" | "Snapshot" | "Observe" => {
+            proxy.upstream.send(call, only_request(proxy, call, requests).await?).await?.map_err(for_client).boxed()
+        }
+        _ => stream::iter([Ok(unary(proxy, call, only_request(proxy, call, requests).await?).await?)]).boxed(),
+    };
+    let (namespace, method) = (proxy.namespace.clone(), call.method().to_owned());
+    Ok(responses.map(move |response| namespace.response(&method, response?)).boxed())
+}
+
+async fn only_request(proxy: &Proxy, call: &Call, requests: Streaming<Bytes>) -> Result<Bytes, Status> {
+    let request = proxy.namespace.request(call.method(), only_message(requests).await?)?;
+    let (bytes, (limit, _)) = (request.len(), proxy.flags.message_limits());
+    if bytes > limit {
+        return Err(Status::resource_exhausted(format!("trying to send message larger than max ({bytes} vs. {limit})")));
+    }
+    Ok(request)
+}
+
+async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
+    match call.method() {
+        "Range" => kv::range(proxy, call, request).await,
+        "Put" | "DeleteRange" | "Txn" => kv::write(proxy, call, request).await,
+        "MemberList" if !proxy.flags.advertise_client_url.is_empty() => registry::member_list(proxy, call).await,
+        "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive" | "MemberList" | "Status" => {
+            proxy.upstream.unary(call, request).await
+        }
+        _ => {
+            // The other methods may change keys, history or permissions.
+            scopeguard::defer!(proxy.cache.lock().clear());
+            proxy.upstream.unary(call, request).await
+        }
+    }
+}
+
+/// Forwards a stream of renewals. The client gets the headers at once, since some wait for them.
+fn keep_alive(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Responses {
+    // An error means that the client is gone.
+    let requests = requests.scan((), |(), request| ready(request.ok())).boxed();
+    stream::once(async move { proxy.upstream.current().open(&call, requests).await }).try_flatten().map_err(for_client).boxed()
+}

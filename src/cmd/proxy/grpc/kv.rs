@@ -1,0 +1,96 @@
+//! Reads and writes of keys: their use of the cache, and the order of their revisions.
+
+use std::{sync::atomic::Ordering, time::Instant};
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RangeRequest, ResponseHeader, TxnRequest, request_op::Request as Operation,
+};
+use tonic::Status;
+
+use super::{
+    Proxy,
+    cache::{Keys, Lookup},
+    wire::{Call, decode, encode},
+};
+
+/// The field that all responses begin with.
+#[derive(prost::Message)]
+struct AnyResponse {
+    #[prost(message, tag = "1")]
+    header: Option<ResponseHeader>,
+}
+
+/// Answers a read, from the cache if it is serializable.
+pub async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
+    let range: RangeRequest = decode(&request)?;
+    if !range.serializable {
+        return forward(proxy, call, request).await;
+    }
+    let (earlier, name) = (proxy.revision.load(Ordering::Relaxed), (call.caller(), request.clone()));
+    let lookup = proxy.cache.lock().look_up(&name, Keys::new(&range.key, &range.range_end), Instant::now());
+    let response = match lookup {
+        Lookup::Hit(response) => response,
+        Lookup::Miss(ticket) => {
+            let response = forward(proxy, call, request).await?;
+            proxy.cache.lock().fill(&name, ticket, &response);
+            response
+        }
+    };
+    // After its start, the proxy does not know which revisions its clients have seen.
+    if proxy.flags.experimental_serializable_ordering && (earlier == 0 || revision(&response)? < earlier) {
+        return forward(proxy, call, encode(&RangeRequest { serializable: false, ..range })).await;
+    }
+    Ok(response)
+}
+
+/// Forwards a put, a delete or a transaction, and removes its keys from the cache.
+pub async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Result<Bytes, Status> {
+    let mut operation = match call.method() {
+        "Put" => Operation::RequestPut(decode::<PutRequest>(&request)?),
+        "DeleteRange" => Operation::RequestDeleteRange(decode::<DeleteRangeRequest>(&request)?),
+        _ => Operation::RequestTxn(decode::<TxnRequest>(&request)?),
+    };
+    if proxy.flags.experimental_serializable_ordering
+        && let Operation::RequestTxn(txn) = &mut operation
+    {
+        make_linearizable(txn);
+        request = encode(txn);
+    }
+    // A write that fails or is cancelled may also have taken effect.
+    scopeguard::defer!(invalidate(proxy, &operation));
+    forward(proxy, call, request).await
+}
+
+fn make_linearizable(txn: &mut TxnRequest) {
+    for step in txn.success.iter_mut().chain(&mut txn.failure) {
+        if let Some(Operation::RequestRange(range)) = &mut step.request {
+            range.serializable = false;
+        }
+    }
+}
+
+fn invalidate(proxy: &Proxy, operation: &Operation) {
+    match operation {
+        Operation::RequestRange(_) => {}
+        Operation::RequestPut(put) => proxy.cache.lock().invalidate(&Keys::new(&put.key, &Bytes::new())),
+        Operation::RequestDeleteRange(delete) => proxy.cache.lock().invalidate(&Keys::new(&delete.key, &delete.range_end)),
+        Operation::RequestTxn(txn) => {
+            // After a failed comparison, the client reads the key again and needs the new value.
+            txn.compare.iter().for_each(|compare| proxy.cache.lock().invalidate(&Keys::new(&compare.key, &compare.range_end)));
+            txn.success.iter().chain(&txn.failure).flat_map(|step| &step.request).for_each(|step| invalidate(proxy, step));
+        }
+    }
+}
+
+async fn forward(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
+    let response = proxy.upstream.unary(call, request).await?;
+    if proxy.flags.experimental_serializable_ordering {
+        proxy.revision.fetch_max(revision(&response)?, Ordering::Relaxed);
+    }
+    Ok(response)
+}
+
+fn revision(response: &Bytes) -> Result<i64, Status> {
+    Ok(decode::<AnyResponse>(response)?.header.unwrap_or_default().revision)
+}

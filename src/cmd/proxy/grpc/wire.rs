@@ -1,0 +1,107 @@
+//! Calls whose messages are plain bytes, so that one code path forwards all methods.
+
+use bytes::{Buf, BufMut, Bytes};
+use futures_util::stream::BoxStream;
+use prost::Message;
+use tonic::{
+    Status,
+    codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
+    metadata::MetadataMap,
+};
+
+pub const RANGE: &str = "/etcdserverpb.KV/Range";
+pub const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
+/// Metadata that may identify a user.
+const CREDENTIALS: [&str; 2] = ["token", "authorization"];
+/// Metadata with which a call fails while the member has no leader.
+pub const REQUIRE_LEADER: &str = "hasleader";
+
+/// The responses of a call.
+pub type Responses = BoxStream<'static, Result<Bytes, Status>>;
+
+/// A call without its messages.
+#[derive(Clone)]
+pub struct Call {
+    /// `/package.Service/Method`.
+    pub path: String,
+    pub metadata: MetadataMap,
+}
+
+/// The metadata that can change a response. Calls share responses only if it is equal.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub struct Caller([Option<Vec<u8>>; 3]);
+
+impl Call {
+    /// Creates a call of the proxy itself.
+    pub fn new(path: &str) -> Self {
+        Self { path: path.to_owned(), metadata: MetadataMap::new() }
+    }
+
+    /// Returns the method's name, which is unique among etcd's services.
+    pub fn method(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub fn caller(&self) -> Caller {
+        Caller([CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER].map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())))
+    }
+}
+
+pub fn encode(message: &impl Message) -> Bytes {
+    message.encode_to_vec().into()
+}
+
+pub fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status> {
+    M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))
+}
+
+/// A codec that leaves messages as they are.
+#[derive(Clone, Copy)]
+pub struct Unchanged;
+
+impl Codec for Unchanged {
+    type Encode = Bytes;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for Unchanged {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        out.put_slice(&message);
+        Ok(())
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffers()
+    }
+}
+
+impl Decoder for Unchanged {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(from.copy_to_bytes(from.remaining())))
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffers()
+    }
+}
+
+/// Buffers begin small, because most streams are idle watches.
+fn small_buffers() -> BufferSettings {
+    BufferSettings::new(256, 32 * 1024)
+}
