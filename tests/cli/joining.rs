@@ -3,7 +3,7 @@
 //! A member finds its cluster through a discovery service, through DNS, or through members that
 //! already run.
 
-mod name_server;
+pub mod name_server;
 
 use std::{
     fs,

@@ -275,7 +275,6 @@ fn configuration_error_logs_one_line_and_exits_1() {
 fn invalid_settings_name_their_flag() {
     for (args, text) in [
         (&["start"][..], "\"start\" is not a flag"),
-        (&["gateway", "start"], "the subcommand \"gateway\" is not built yet"),
         (&["--listen-client-urls=http://127.0.0.1:1"], "--advertise-client-urls is needed when --listen-client-urls is set"),
         (&["--listen-peer-urls=http://example.com:1"], "--listen-peer-urls: expected an IP address or localhost"),
         (

@@ -29,15 +29,6 @@ async fn unknown_flag_suggests_the_nearest_name() {
 }
 
 #[tokio::test]
-async fn unimplemented_commands_are_refused() {
-    for (args, text) in [(["make-mirror", "a", "x"], "Error: make-mirror is not built yet\n")] {
-        let output = output(Command::new(QUORATE).args(args)).await;
-        assert_eq!(output.status.code(), Some(4), "{args:?}");
-        assert_eq!(String::from_utf8_lossy(&output.stderr), text);
-    }
-}
-
-#[tokio::test]
 async fn environment_variables_replace_flags() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();

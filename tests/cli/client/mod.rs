@@ -4,12 +4,21 @@
 mod bench;
 mod benchmark;
 mod check;
+mod doctor;
+mod downgrade;
 mod entry;
+mod etcdutl;
 mod fail_over;
+mod grpc_proxy;
 mod keep_alive;
 mod lock;
 mod lost_responses;
+mod make_mirror;
+mod proxy;
 mod ranges;
+mod real_etcdctl;
+mod status;
+mod tcp_gateway;
 mod users;
 mod watch;
 

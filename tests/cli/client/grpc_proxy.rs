@@ -1,0 +1,209 @@
+//! `etcd grpc-proxy`.
+
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        CompactionRequest, MemberListRequest, RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest,
+        WatchRequest, WatchResponse, watch_request::RequestUnion,
+    },
+};
+use tokio::{sync::mpsc, time::timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+
+use super::{
+    Running, WITHIN, etcdctl,
+    proxy::{Proxy, command, refusal},
+    put_with_retries, stdout,
+};
+use crate::{
+    auth::{self, with_token},
+    common::{Clients, Cluster, header_revision, put, range_all, wait_until},
+    monitoring::get,
+    tls::{Kit, Leaf},
+};
+
+async fn start(endpoints: &[String], flags: &[&str]) -> Proxy {
+    Proxy::start(&mut command("grpc-proxy", endpoints, flags)).await
+}
+
+async fn cached(clients: &mut Clients, token: &str) -> Result<String, Status> {
+    let request = RangeRequest { serializable: true, ..auth::range("k", "l") };
+    let pairs = clients.kv.range(with_token(token, request)).await?.into_inner().kvs;
+    Ok(pairs.iter().map(|pair| String::from_utf8_lossy(&pair.value)).collect())
+}
+
+/// Waits until the member behind the proxy has this number of watches.
+async fn wait_for_watches(proxy: &Proxy, count: usize) {
+    let line = format!("\netcd_debugging_mvcc_watcher_total {count}\n");
+    wait_until(WITHIN, &line, async || get(&proxy.address, "/metrics").await.1.as_str().unwrap().contains(&line)).await;
+}
+
+/// A watch of the key `k`, on a separate connection.
+struct Watch {
+    requests: mpsc::Sender<WatchRequest>,
+    responses: Streaming<WatchResponse>,
+}
+
+impl Watch {
+    async fn open(proxy: &Proxy, token: &str, start_revision: i64) -> (Self, WatchResponse) {
+        let (requests, receiver) = mpsc::channel(1);
+        let responses = proxy.clients().await.watch.watch(with_token(token, ReceiverStream::new(receiver))).await.unwrap();
+        let mut watch = Self { requests, responses: responses.into_inner() };
+        let create = WatchCreateRequest { key: "k".into(), start_revision, ..Default::default() };
+        let created = watch.ask(RequestUnion::CreateRequest(create)).await;
+        (watch, created)
+    }
+
+    async fn ask(&mut self, request: RequestUnion) -> WatchResponse {
+        self.requests.send(WatchRequest { request_union: Some(request) }).await.unwrap();
+        self.next().await
+    }
+
+    async fn next(&mut self) -> WatchResponse {
+        timeout(WITHIN, self.responses.message()).await.unwrap().unwrap().unwrap()
+    }
+
+    async fn expect_revisions(&mut self, first: i64, last: i64) {
+        let mut revisions = Vec::new();
+        while revisions.last() < Some(&last) {
+            revisions.extend(self.next().await.events.into_iter().map(|event| event.kv.unwrap().mod_revision));
+        }
+        assert_eq!(revisions, (first..=last).collect::<Vec<_>>());
+    }
+}
+
+#[tokio::test]
+async fn serializable_reads_are_cached_until_a_write_passes() {
+    let cluster = Cluster::single().await;
+    for (ordering, after_newer_read) in [("false", "1"), ("true", "2")] {
+        let proxy =
+            start(&cluster.endpoints(), &["--cache-ttl=1h", &format!("--experimental-serializable-ordering={ordering}")]).await;
+        let mut clients = proxy.clients().await;
+        put(&mut clients, "k1", "1").await;
+        assert_eq!(cached(&mut clients, "").await.unwrap(), "1");
+        put(&mut cluster.clients().await, "k1", "2").await;
+        assert_eq!(cached(&mut clients, "").await.unwrap(), "1");
+        assert_eq!(range_all(&mut clients).await.unwrap().kvs[0].value, "2");
+        assert_eq!(cached(&mut clients, "").await.unwrap(), after_newer_read);
+        put(&mut clients, "k1", "3").await;
+        assert_eq!(cached(&mut clients, "").await.unwrap(), "3");
+    }
+}
+
+#[tokio::test]
+async fn users_share_neither_cached_reads_nor_watches() {
+    let cluster = auth::cluster(1, &[], &[(Type::Read, "k", "l")]).await;
+    let proxy = start(&cluster.endpoints(), &["--cache-ttl=1h"]).await;
+    let mut clients = proxy.clients().await;
+    let (alice, bob) = (auth::log_in(&mut clients, "alice").await, auth::log_in(&mut clients, "bob").await);
+    cached(&mut clients, &alice).await.unwrap();
+    assert_eq!(auth::refused(cached(&mut clients, &bob).await), auth::DENIED);
+    assert_eq!(auth::refused(cached(&mut clients, "").await), auth::NO_USER);
+    let (_watch, created) = Watch::open(&proxy, &alice, 0).await;
+    assert!(!created.canceled);
+    assert!(Watch::open(&proxy, &bob, 0).await.1.cancel_reason.contains(auth::DENIED));
+    assert_eq!(get(&proxy.address, "/health").await.0, 200);
+}
+
+#[tokio::test]
+async fn watches_are_merged_without_gaps_or_repetitions() {
+    let cluster = Cluster::single().await;
+    let (proxy, mut clients) = (start(&cluster.endpoints(), &[]).await, cluster.clients().await);
+    let mut watches = Vec::new();
+    for start in [0, 0, 2, 8, 0, 3, 0, 2, 0, 0] {
+        let ((watch, created), _) = tokio::join!(Watch::open(&proxy, "", start), put(&mut clients, "k", "v"));
+        watches.push((watch, if start == 0 { header_revision(&created.header) + 1 } else { start }));
+    }
+    let last = put(&mut clients, "k", "v").await;
+    for (watch, first) in &mut watches {
+        watch.expect_revisions(*first, last).await;
+    }
+    wait_for_watches(&proxy, 1).await;
+    let progress = watches[0].0.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
+    assert_eq!((header_revision(&progress.header), progress.events.len()), (last, 0));
+    assert!(watches[1].0.ask(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 })).await.canceled);
+    // The other watches are still before the revisions that are compacted.
+    put(&mut clients, "other", "v").await;
+    let last = put(&mut clients, "other", "v").await;
+    clients.kv.compact(CompactionRequest { revision: last, physical: false }).await.unwrap();
+    assert_eq!(Watch::open(&proxy, "", last - 1).await.0.next().await.compact_revision, last);
+    drop(watches);
+    wait_for_watches(&proxy, 0).await;
+}
+
+#[tokio::test]
+async fn stalled_client_delays_no_other_and_misses_nothing() {
+    let cluster = Cluster::single().await;
+    let (proxy, mut clients) = (start(&cluster.endpoints(), &[]).await, cluster.clients().await);
+    let ((mut stalled, _), (mut reading, _)) = (Watch::open(&proxy, "", 0).await, Watch::open(&proxy, "", 0).await);
+    let mut last = 0;
+    for _ in 0..80 {
+        last = put(&mut clients, "k", vec![0; 256 * 1024]).await;
+        reading.expect_revisions(last, last).await;
+    }
+    assert!(get(&proxy.address, "/proxy/metrics").await.1.as_str().unwrap().contains("watchers_coalescing_total 0\n"));
+    stalled.expect_revisions(2, last).await;
+}
+
+#[tokio::test]
+async fn watch_continues_on_a_member_that_the_proxy_has_learned() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let follower = (cluster.leader().await + 1) % 3;
+    let proxy = start(&[cluster.members[follower].endpoint()], &["--endpoints-auto-sync-interval=50ms"]).await;
+    proxy.wait_for_log("added an endpoint").await;
+    let (mut watch, _) = Watch::open(&proxy, "", 0).await;
+    cluster.members[follower].kill();
+    put_with_retries(&proxy.endpoints(), "k", "v").await;
+    assert_eq!(watch.next().await.events[0].kv.as_ref().unwrap().mod_revision, 2);
+}
+
+#[tokio::test]
+async fn namespace_confines_keys_watches_and_locks() {
+    let cluster = Cluster::single().await;
+    let (proxy, mut direct) = (start(&cluster.endpoints(), &["--namespace=n/"]).await, cluster.clients().await);
+    let run = async |args: &[&str]| stdout(&mut etcdctl(&proxy.endpoints(), args)).await;
+    put(&mut direct, "a", "outside").await;
+    put(&mut direct, "z", "outside").await;
+    run(&["put", "k", "v"]).await;
+    assert_eq!(run(&["get", "", "--from-key"]).await, "k\nv\n");
+    let mut watch = Running::start(&mut etcdctl(&proxy.endpoints(), &["watch", "", "--prefix", "--rev=1"]));
+    assert_eq!(watch.lines(3).await, ["PUT", "k", "v"]);
+    let lock = Running::start(&mut etcdctl(&proxy.endpoints(), &["lock", "l", "--ttl=600"])).lines(1).await.remove(0);
+    let leader = Running::start(&mut etcdctl(&proxy.endpoints(), &["elect", "e", "me"])).lines(1).await.remove(0);
+    let keys: Vec<_> = range_all(&mut direct).await.unwrap().kvs.into_iter().map(|pair| pair.key).collect();
+    assert_eq!(keys, ["a", &format!("n/{leader}"), "n/k", &format!("n/{lock}"), "z"]);
+    assert_eq!(run(&["del", "", "--prefix"]).await, "3\n");
+}
+
+#[tokio::test]
+async fn proxies_list_each_other_while_they_run() {
+    let cluster = Cluster::single().await;
+    let register = async |url| {
+        start(&cluster.endpoints(), &["--resolver-prefix=p", "--resolver-ttl=2", "--advertise-client-url", url]).await
+    };
+    let (first, second) = (register("a:1").await, register("b:1").await);
+    let listed = async || {
+        let list = first.clients().await.cluster.member_list(MemberListRequest::default()).await.unwrap().into_inner();
+        list.members.into_iter().flat_map(|member| member.client_ur_ls).collect::<Vec<_>>()
+    };
+    wait_until(WITHIN, "both are listed", async || listed().await == ["a:1", "b:1"]).await;
+    drop(second);
+    wait_until(WITHIN, "one is listed", async || listed().await == ["a:1"]).await;
+}
+
+#[tokio::test]
+async fn tls_works_on_both_sides_but_lends_no_user() {
+    let kit = Kit::new();
+    kit.put("proxy", &Leaf { common_name: "", serial: 9, ..Leaf::default() });
+    let cluster = kit.serve(&[]).await;
+    let [ca, cert, key, user_cert, user_key] =
+        ["ca.pem", "proxy.pem", "proxy.key", "client.pem", "client.key"].map(|name| kit.text(name));
+    let flags =
+        ["--cacert", &ca, "--cert", &cert, "--key", &key, "--cert-file", &cert, "--key-file", &key, "--trusted-ca-file", &ca];
+    let proxy = start(&cluster.endpoints(), &flags).await;
+    let user = ["--cacert", &ca, "--cert", &user_cert, "--key", &user_key];
+    assert_eq!(stdout(etcdctl(&proxy.endpoints(), &["put", "k", "v"]).args(user)).await, "OK\n");
+    assert!(refusal("grpc-proxy", &user).await.contains("common name \"alice\""));
+    assert!(refusal("grpc-proxy", &["--trusted-ca-file", &ca]).await.contains("no certificate"));
+}

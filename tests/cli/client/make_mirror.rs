@@ -1,0 +1,51 @@
+//! `make-mirror`.
+
+use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request};
+
+use super::{Running, WITHIN, etcdctl, output, stdout};
+use crate::{
+    auth,
+    common::{Cluster, put, range_all, wait_for},
+};
+
+#[tokio::test]
+async fn keys_and_changes_are_copied_across_a_restart_of_the_source() {
+    let (mut source, destination) = tokio::join!(Cluster::start(1, &["--max-txn-ops=2000"]), Cluster::single());
+    let (mut from, mut to) = (source.clients().await, destination.clients().await);
+    // More than one page of the first copy, and more than one transaction at the destination.
+    let success = (0..1100).map(|n| RequestOp { request: Some(Request::RequestPut(auth::put(&format!("a/{n}")))) }).collect();
+    from.kv.txn(TxnRequest { success, ..Default::default() }).await.unwrap();
+    put(&mut from, "other", "v").await;
+    let args = ["make-mirror", &destination.endpoints()[0], "--prefix=a/", "--dest-prefix=b/"];
+    let _mirror = Running::start(&mut etcdctl(&source.endpoints(), &args));
+    let mut copied = async |count| {
+        wait_for(WITHIN, "the keys arrive", async || Some(range_all(&mut to).await.unwrap().kvs).filter(|all| all.len() == count))
+            .await
+    };
+    copied(1100).await;
+    source.members[0].kill();
+    source.members[0].restart().await;
+    stdout(&mut etcdctl(&source.endpoints(), &["del", "a/", "--prefix"])).await;
+    put(&mut source.clients().await, "a/new", "value").await;
+    let pair = copied(1).await.remove(0);
+    assert_eq!([pair.key, pair.value], ["b/new", "value"]);
+}
+
+#[tokio::test]
+async fn failures_end_the_mirror_with_their_reason() {
+    let (source, destination) = tokio::join!(Cluster::single(), auth::cluster(1, &[], &[]));
+    for _ in 0..3 {
+        put(&mut source.clients().await, "k", "v").await;
+    }
+    stdout(&mut etcdctl(&source.endpoints(), &["compaction", "3"])).await;
+    let args = ["make-mirror", &destination.endpoints()[0], "--dest-user=bob", "--dest-password", auth::PASSWORD];
+    for (flag, error) in
+        [("--rev=2", "mvcc: required revision has been compacted"), ("--rev=4", "permission denied\nContinue with --rev=4")]
+    {
+        let output = output(etcdctl(&source.endpoints(), &args).arg(flag)).await;
+        assert_eq!(
+            (output.status.code(), String::from_utf8(output.stderr).unwrap()),
+            (Some(1), format!("Error: etcdserver: {error}\n"))
+        );
+    }
+}
