@@ -2,7 +2,7 @@
 
 use std::{env, error::Error, fs, path::PathBuf};
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
     "etcd/kv.proto",
     "etcd/auth.proto",
     "etcd/membership.proto",
@@ -11,6 +11,7 @@ const FILES: [&str; 8] = [
     "etcd/election.proto",
     "quorate/peer.proto",
     "quorate/migration.proto",
+    "quorate/storage.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -44,8 +44,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "sim",
         ],
     ),
-    ("storage", &["bbolt", "backend", "data_dir", "wal", "etcd_log"]),
-    ("state", &["mvcc", "refusal", "lease", "alarm", "membership", "auth", "tree", "apply", "etcd"]),
+    ("storage", &["disk_space", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
+    ("state", &["mvcc", "refusal", "lease", "alarm", "quota", "membership", "auth", "tree", "apply", "etcd"]),
 ];
 
 /// May use nothing else of core. If the checkers called the store, they would repeat its mistakes.
@@ -58,6 +58,7 @@ const CMD_MAY_USE: &[&str] = &[
     "config",
     "limits",
     "message_json",
+    "offline::defragment",
     "offline::new_cluster",
     "offline::recovery",
     "offline::scratch_store",
@@ -96,6 +97,7 @@ const IMPURE_PATHS: &[&str] = &[
 /// A crate or module, and the path prefixes of the files that may name it.
 const CRATE_USERS: &[(&str, &[&str])] = &[
     ("heed", &["src/core/storage/backend/lmdb.rs", "src/core/storage/backend/mod.rs"]), // the latter for its error alone
+    ("zstd", &["src/core/storage/backend/compression.rs"]),
     ("raft", &["src/core/raft/"]),
     ("raft_engine", &["src/core/storage/wal/"]),
     ("protobuf", &["src/core/storage/wal/record.rs", "src/cmd/output/"]), // the latter has a module of this name

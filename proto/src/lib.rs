@@ -46,6 +46,11 @@ pub mod migration {
     tonic::include_proto!("quorate.migration");
 }
 
+/// Usage, quotas and repair.
+pub mod storage {
+    tonic::include_proto!("quorate.storage");
+}
+
 /// gRPC metadata that etcd does not have.
 pub mod metadata {
     /// On a member list's request: the id, in hexadecimal, or the name of a member. On the response: `true` if it was removed from the

@@ -178,6 +178,15 @@ pub struct ServerConfig {
     pub lease_checkpoint: bool,
     /// Compare the data with the other members before serving clients.
     pub initial_corrupt_check: bool,
+    /// The time within which recent changes are compared with other members. `None` turns that off, and the scrub too.
+    pub hash_check_interval: Option<Duration>,
+    /// How often all data is compared; zero for never.
+    pub corrupt_check_interval: Duration,
+    /// A damaged member replaces its data without waiting for an operator.
+    pub auto_repair: bool,
+    pub auto_disarm_nospace: bool,
+    /// Compress new records on disk.
+    pub compression: bool,
     /// Record the latency of every gRPC call.
     pub metrics_extensive: bool,
     /// `None` sends no traces.
@@ -323,6 +332,11 @@ impl Default for ServerConfig {
             strict_reconfig_check: true,
             max_learners: 1,
             initial_corrupt_check: false,
+            hash_check_interval: Some(Duration::from_secs(60)),
+            corrupt_check_interval: Duration::ZERO,
+            auto_repair: false,
+            auto_disarm_nospace: true,
+            compression: true,
             lease_checkpoint: true,
             metrics_extensive: false,
             tracing: None,

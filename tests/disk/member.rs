@@ -9,6 +9,7 @@ use std::{
 use quorate::core::{
     config::ServerConfig,
     raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, NodeOptions, recover},
+    server::Defragmentation,
     startup::{OpenedMember, open_member},
     storage::{
         backend::{Durable, Lmdb},
@@ -254,17 +255,10 @@ impl Member {
 
     /// Defragments the state file, as the flush thread does.
     pub fn defragment(&mut self) -> Result<(), String> {
-        let path = self.dir.new_state_path();
         let durable = Arc::clone(&self.machine.backend.state().durable);
-        let copied = durable.copy_compacted(&path).and_then(|()| Lmdb::open(&path));
-        let copy = match copied {
-            Ok(copy) => Arc::new(copy),
-            Err(error) => {
-                self.dir.remove_state_file(&path);
-                return Err(text(error));
-            }
-        };
-        self.dir.install_state(&path).map_err(|error| format!("FATAL: {error}"))?;
+        let mut running = Defragmentation::begin(durable, Arc::clone(&self.dir) as _).map_err(text)?;
+        while !running.step(64 << 10).map_err(text)? {}
+        let copy = running.install().map_err(|error| format!("FATAL: {error}"))?;
         self.machine.backend.exchange(copy);
         Ok(())
     }

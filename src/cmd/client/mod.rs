@@ -32,8 +32,8 @@ use quorate_proto::etcdserverpb::{
     maintenance_client::MaintenanceClient, watch_client::WatchClient,
 };
 use quorate_proto::{
-    migration::migration_client::MigrationClient, v3electionpb::election_client::ElectionClient,
-    v3lockpb::lock_client::LockClient,
+    migration::migration_client::MigrationClient, storage::storage_client::StorageClient,
+    v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient,
 };
 use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -162,6 +162,8 @@ services! {
     cluster: ClusterClient,
     /// Operations on one member.
     maintenance: MaintenanceClient,
+    /// Usage, quotas and repair; only in quorate.
+    storage: StorageClient,
     /// Users and roles.
     auth: AuthClient,
     /// Locks. The server waits until a lock is free.

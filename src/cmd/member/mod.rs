@@ -22,6 +22,7 @@ mod peer_urls;
 mod plan;
 mod promote;
 mod remove;
+mod repair;
 mod replace;
 mod update;
 pub mod view;
@@ -41,6 +42,7 @@ use view::View;
 pub enum Verb {
     Add(add::Args),
     Replace(replace::Args),
+    Repair(repair::Args),
     Remove(remove::Args),
     Update(update::Args),
     List(list::Args),
@@ -52,6 +54,7 @@ impl Verb {
         match self {
             Self::Add(args) => args.run(context).await,
             Self::Replace(args) => args.run(context).await,
+            Self::Repair(args) => args.run(context).await,
             Self::Remove(args) => args.run(context).await,
             Self::Update(args) => args.run(context).await,
             Self::List(args) => args.run(context).await,

@@ -49,8 +49,6 @@ pub enum ConfigError {
     FileValue { path: PathBuf, key: String, expected: String },
     #[error("\"{0}\" is not a flag: flags begin with --, and a server takes nothing else")]
     Leftover(String),
-    #[error("--{flag} is set, but {feature} is not built yet; leave it at its default of \"{default}\"")]
-    NotBuilt { flag: &'static str, feature: &'static str, default: &'static str },
     #[error("--{flag} is refused: {why}")]
     Refused { flag: &'static str, why: &'static str },
     #[error("--{0} must be greater than 0")]
@@ -206,6 +204,11 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
         max_learners: count(settings, "max-learners")?,
         lease_checkpoint: gates.lease_checkpoint,
         initial_corrupt_check: gates.initial_corrupt_check,
+        hash_check_interval: gates.compact_hash_check.then(|| duration_of(settings, "compact-hash-check-time")),
+        corrupt_check_interval: duration_of(settings, "corrupt-check-time"),
+        auto_repair: settings.bool("auto-repair"),
+        auto_disarm_nospace: settings.bool("auto-disarm-nospace"),
+        compression: settings.bool("compression"),
         metrics_extensive: settings.text("metrics") == "extensive",
         tracing: tracing(settings)?,
         auth: users::auth_config(settings, warnings)?,
@@ -279,9 +282,6 @@ fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(),
         match flag.state {
             State::Built => {}
             State::NoEffect(why) => warnings.push(format!("--{} has no effect: {why}", flag.name)),
-            State::NotBuilt { feature } => {
-                return Err(ConfigError::NotBuilt { flag: flag.name, feature, default: flag.default });
-            }
             State::Refused(why) => return Err(ConfigError::Refused { flag: flag.name, why }),
         }
     }
@@ -487,7 +487,7 @@ mod tests {
         let args: Vec<OsString> =
             super::super::flags::shown().map(|flag| format!("--{}={}", flag.name, flag.default).into()).collect();
         let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
-        assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 117);
+        assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 120);
         assert_eq!(format!("{:?}", plan.server), format!("{:?}", ServerConfig::default()));
         assert_eq!(plan.warnings, ["--max-snapshots is deprecated", "--v2-deprecation is deprecated"]);
     }
@@ -505,10 +505,9 @@ mod tests {
     fn flags_not_built_are_refused_by_name() {
         for (args, text) in [
             (
-                "--corrupt-check-time=1h",
-                "--corrupt-check-time is set, but comparing the members' data is not built yet; leave it at its default of \"0s\"",
+                "--feature-gates=SetMemberLocalAddr=true",
+                "--feature-gates: SetMemberLocalAddr is set to true, but is not built yet",
             ),
-            ("--feature-gates=CompactHashCheck=true", "--feature-gates: CompactHashCheck is set to true, but is not built yet"),
             (
                 "--unsafe-no-fsync",
                 "--unsafe-no-fsync is refused: an acknowledged write is always on disk; use a faster disk instead",

@@ -40,8 +40,6 @@ pub enum State {
     Built,
     /// Accepted and checked, but without effect on this server, for this reason.
     NoEffect(&'static str),
-    /// Refused unless the value is the default.
-    NotBuilt { feature: &'static str },
     /// Will never be supported, for this reason. Refused unless the value is the default.
     Refused(&'static str),
 }
@@ -152,12 +150,6 @@ impl Flag {
     /// Is accepted without effect.
     pub const fn no_effect(mut self, why: &'static str) -> Self {
         self.state = State::NoEffect(why);
-        self
-    }
-
-    /// Belongs to a feature that is not built yet.
-    pub const fn not_built(mut self, feature: &'static str) -> Self {
-        self.state = State::NotBuilt { feature };
         self
     }
 

@@ -1,4 +1,4 @@
-//! All flags of the server: the 113 of etcd 3.7, four of our own (`audit-log`, `enable-v2`,
+//! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`, `enable-v2`,
 //! `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and ignores.
 //!
 //! Each flag is defined once, here. It then exists on the command line, as an environment variable,
@@ -311,10 +311,16 @@ const MONITORING: &[Flag] = &[
 ];
 
 const BEHAVIOUR: &[Flag] = &[
-    Flag::new("corrupt-check-time", Kind::Duration, "0s", "Compare the members' data this often; 0 means never")
-        .not_built("comparing the members' data"),
-    Flag::new("compact-hash-check-time", Kind::Duration, "1m0s", "Compare the hashes of compactions this often")
-        .no_effect("it needs the feature gate CompactHashCheck, which is not built yet"),
+    Flag::new("corrupt-check-time", Kind::Duration, "0s", "Compare all data of the members this often; 0 means never"),
+    Flag::new(
+        "compact-hash-check-time",
+        Kind::Duration,
+        "1m0s",
+        "Compare the members' new changes and compactions within this time",
+    ),
+    Flag::new("auto-repair", Kind::Bool, "false", "Replace damaged data by that of the other members, without an operator"),
+    Flag::new("auto-disarm-nospace", Kind::Bool, "true", "Disarm the NOSPACE alarm when a compaction has made space"),
+    Flag::new("compression", Kind::Bool, "true", "Compress new values on disk if that saves a third"),
     Flag::new(
         "compaction-batch-limit",
         Kind::INT,
@@ -379,9 +385,9 @@ mod tests {
 
     #[test]
     fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 4);
+        assert_eq!(shown().count(), 113 + 7);
         assert_eq!(IGNORED.len(), 15);
-        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 4);
+        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 7);
     }
 
     #[test]

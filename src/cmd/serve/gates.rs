@@ -15,7 +15,7 @@ enum Support {
 const GATES: [(&str, Support); 11] = [
     ("AllAlpha", Support::NotBuilt),
     ("AllBeta", Support::NoEffect),
-    ("CompactHashCheck", Support::NotBuilt),
+    ("CompactHashCheck", Support::Works),
     ("FastLeaseKeepAlive", Support::NoEffect),
     ("InitialCorruptCheck", Support::Works),
     ("LeaseCheckpoint", Support::Works),
@@ -34,6 +34,8 @@ pub struct Gates {
     pub lease_checkpoint: bool,
     /// Whether a member compares its data with that of the other members before it serves clients.
     pub initial_corrupt_check: bool,
+    /// Whether the cheap corruption checks run. The default is on, unlike in etcd.
+    pub compact_hash_check: bool,
 }
 
 /// Parses `Name=true,Other=false`.
@@ -41,6 +43,7 @@ pub fn parse(text: &str) -> Result<Gates, ConfigError> {
     let mut checkpoint = None;
     let mut persist = None;
     let mut initial_corrupt_check = false;
+    let mut compact_hash_check = true;
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let malformed = || ConfigError::Gate { part: part.to_owned() };
         let (name, value) = part.split_once('=').ok_or_else(malformed)?;
@@ -52,6 +55,7 @@ pub fn parse(text: &str) -> Result<Gates, ConfigError> {
             Support::Works => match name {
                 "LeaseCheckpoint" => checkpoint = Some(on),
                 "LeaseCheckpointPersist" => persist = Some(on),
+                "CompactHashCheck" => compact_hash_check = on,
                 _ => initial_corrupt_check = on,
             },
             Support::NotBuilt | Support::NoEffect => {}
@@ -60,7 +64,7 @@ pub fn parse(text: &str) -> Result<Gates, ConfigError> {
     if persist == Some(true) && checkpoint == Some(false) {
         return Err(ConfigError::CheckpointPersistAlone);
     }
-    Ok(Gates { lease_checkpoint: checkpoint.unwrap_or(true), initial_corrupt_check })
+    Ok(Gates { lease_checkpoint: checkpoint.unwrap_or(true), initial_corrupt_check, compact_hash_check })
 }
 
 #[cfg(test)]
@@ -83,8 +87,8 @@ mod tests {
 
     #[test]
     fn gates_not_built_can_only_be_off() {
-        assert!(parse("CompactHashCheck=false,AllAlpha=false").is_ok());
-        assert_eq!(parse("CompactHashCheck=true"), Err(ConfigError::GateNotBuilt { name: "CompactHashCheck".to_owned() }));
+        assert!(parse("SetMemberLocalAddr=false,AllAlpha=false").is_ok());
+        assert_eq!(parse("SetMemberLocalAddr=true"), Err(ConfigError::GateNotBuilt { name: "SetMemberLocalAddr".to_owned() }));
     }
 
     #[test]

@@ -73,7 +73,6 @@ fn state_note(flag: &Flag) -> &'static str {
     match flag.state {
         State::Built => "",
         State::NoEffect(_) => " (no effect here)",
-        State::NotBuilt { .. } => " (not built yet)",
         State::Refused(_) => " (refused)",
     }
 }
@@ -91,13 +90,13 @@ mod tests {
         assert!(text.contains(
             "--heartbeat-interval NUMBER\n      Set the milliseconds between two heartbeats of the leader [default: 100]\n"
         ));
-        assert!(text.contains("(not built yet)"));
+        assert!(text.contains("(no effect here)"));
     }
 
     #[test]
     fn clap_command_is_valid_and_complete() {
         let command = command();
         command.clone().debug_assert();
-        assert_eq!(command.get_arguments().filter(|arg| arg.get_id() != "help").count(), 117);
+        assert_eq!(command.get_arguments().filter(|arg| arg.get_id() != "help").count(), 120);
     }
 }

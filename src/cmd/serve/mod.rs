@@ -24,6 +24,7 @@ mod gates;
 mod help;
 pub(super) mod logging;
 pub(super) mod notify;
+mod restart;
 mod settings;
 mod signals;
 mod tls;
@@ -101,9 +102,13 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
         "starting the server"
     );
     let stop = startup::Stop::new();
-    signals::watch(stop.clone())?;
-    startup::run(server, stop, startup::Hooks { ready: notify::notify_ready, set_log_level })?;
-    Ok(())
+    let signalled = signals::watch(stop.clone())?;
+    match startup::run(server, stop, startup::Hooks { ready: notify::notify_ready, set_log_level }) {
+        Err(startup::ServeError::Damaged(reason)) if !signalled.is_stopped() => {
+            anyhow::bail!("{reason}; start this member again to repair it ({})", restart::restart())
+        }
+        ended => Ok(ended?),
+    }
 }
 
 fn is_terminal(output: &Output) -> bool {

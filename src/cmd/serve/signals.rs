@@ -14,11 +14,13 @@ use crate::core::startup::Stop;
 const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// Stops the server at the first signal. Runs on a separate thread, because the server's threads
-/// may be busy.
+/// may be busy. The result is set only by a signal.
 ///
 /// # Errors
 /// No threads or file descriptors are left.
-pub fn watch(stop: Stop) -> io::Result<()> {
+pub fn watch(stop: Stop) -> io::Result<Stop> {
+    let signalled = Stop::new();
+    let on_signal = signalled.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let (mut terminate, mut interrupt) = {
         let _entered = runtime.enter();
@@ -34,6 +36,7 @@ pub fn watch(stop: Stop) -> io::Result<()> {
             };
             let (_, name) = next().await;
             tracing::info!(signal = name, "stopping on a signal");
+            on_signal.stop();
             stop.stop();
             let (kind, name) = next().await;
             tracing::warn!(signal = name, "received a second signal; exiting immediately");
@@ -41,5 +44,5 @@ pub fn watch(stop: Stop) -> io::Result<()> {
             std::process::exit(SIGNAL_EXIT_BASE + kind.as_raw_value());
         });
     })?;
-    Ok(())
+    Ok(signalled)
 }

@@ -36,6 +36,7 @@ pub async fn propose<Q>(
 ) -> Result<Result<Reply, Refusal>, Status> {
     let checked = check(&request).await;
     let command = to_command(request);
+    server.activity().command(credentials.address(), &command);
     if server.auth().audit().is_none() {
         return Ok(server.propose_for(&checked?.author, credentials.writes(), command).await?);
     }

@@ -99,6 +99,11 @@ impl RequestCredentials {
         self.connection.as_ref().map(|connection| &connection.usage)
     }
 
+    /// The client's address.
+    pub fn address(&self) -> &str {
+        self.connection.as_ref().map_or("local", |connection| &connection.address)
+    }
+
     /// The connection's part of the long reads.
     pub fn reads(&self) -> Option<&ReadShare> {
         self.usage().map(|usage| usage.reads())

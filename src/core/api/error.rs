@@ -7,7 +7,7 @@ use crate::core::{
     server::{ServerHandle, Unavailable, login::LoginError},
     state::{
         apply::Reply,
-        refusal::{AuthRefusal, MigrationRefusal, Refusal},
+        refusal::{AuthRefusal, MigrationRefusal, QuotaRefusal, Refusal},
     },
     storage::backend::BackendError,
 };
@@ -80,12 +80,15 @@ pub enum ApiError {
     VerifyOnlyKey,
     PasswordTooLong,
     Receiving,
+    DowngradeInProgress,
+    TooManyDamaged,
+    Quota(QuotaRefusal),
     Migration(MigrationRefusal),
 }
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 65] = [
+    pub const ALL: [Self; 67] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -151,6 +154,8 @@ impl ApiError {
         Self::VerifyOnlyKey,
         Self::PasswordTooLong,
         Self::Receiving,
+        Self::DowngradeInProgress,
+        Self::TooManyDamaged,
     ];
 
     /// Returns the gRPC code and text.
@@ -230,6 +235,11 @@ impl ApiError {
             Self::InvalidAuthToken => (Unauthenticated, "etcdserver: invalid auth token"),
             Self::VerifyOnlyKey => (Unknown, "auth: token signing attempted with verify-only key"),
             Self::PasswordTooLong => (Unknown, "bcrypt: password length exceeds 72 bytes"),
+            Self::DowngradeInProgress => (FailedPrecondition, "etcdserver: cluster has a downgrade job in progress"),
+            Self::TooManyDamaged => {
+                (FailedPrecondition, "quorate: a repair needs a quorum of healthy voters besides the repaired member")
+            }
+            Self::Quota(refusal) => quota_code_and_text(refusal),
             Self::Receiving => (
                 FailedPrecondition,
                 "quorate: this cluster receives data from another one; it refuses changes until `quorate migrate live --finish`",
@@ -279,9 +289,28 @@ impl From<Refusal> for ApiError {
             Refusal::TooManyLearners => Self::TooManyLearners,
             Refusal::NotEnoughStarted => Self::NotEnoughStarted,
             Refusal::Receiving => Self::Receiving,
+            Refusal::Quota(refusal) => Self::Quota(refusal),
+            Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::Migration(refusal) => Self::Migration(refusal),
             Refusal::Auth(refusal) => refusal.into(),
         }
+    }
+}
+
+const fn quota_code_and_text(refusal: QuotaRefusal) -> (Code, &'static str) {
+    match refusal {
+        QuotaRefusal::TooManyKeys => {
+            (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many keys; see `quorate quota list`")
+        }
+        QuotaRefusal::TooManyBytes => {
+            (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many bytes; see `quorate quota list`")
+        }
+        QuotaRefusal::BelowUsage => {
+            (Code::FailedPrecondition, "quorate: the prefix uses more than this quota; see `quorate du PREFIX`")
+        }
+        QuotaRefusal::UnknownPrefix => (Code::NotFound, "quorate: no key has this prefix; check it, or put a key first"),
+        QuotaRefusal::NotFound => (Code::NotFound, "quorate: this prefix has no quota; see `quorate quota list`"),
+        QuotaRefusal::Invalid => (Code::InvalidArgument, "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes"),
     }
 }
 

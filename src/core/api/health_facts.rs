@@ -70,9 +70,11 @@ impl HealthFacts for ServerHealth {
 
     fn alarms(&self) -> Vec<AlarmKind> {
         let alarms = self.server.state().alarms.read();
-        let kinds = alarms.iter().map(|(kind, _)| match kind {
-            alarm::AlarmKind::NoSpace => AlarmKind::NoSpace,
-            alarm::AlarmKind::Corrupt => AlarmKind::Corrupt,
+        let kinds = alarms.iter().filter_map(|(kind, member)| match kind {
+            alarm::AlarmKind::NoSpace => Some(AlarmKind::NoSpace),
+            alarm::AlarmKind::Corrupt => Some(AlarmKind::Corrupt),
+            alarm::AlarmKind::Damaged => (member == self.server.identity().member_id).then_some(AlarmKind::Corrupt),
+            alarm::AlarmKind::RepairRequested => None,
         });
         kinds.collect()
     }
@@ -144,17 +146,15 @@ impl ServerHealth {
         metrics.db_size.set(sizes.allocated.cast_signed());
         metrics.db_size_in_use.set(sizes.in_use.cast_signed());
         metrics.db_open_read_transactions.set(server.store().backend().state().durable.open_snapshots() as i64);
+        metrics.quota_used.set((server.quota_used() * 100.0) as i64);
+        metrics.disk_usable.set(server.flush().usable_bytes().try_into().unwrap_or(i64::MAX));
         metrics.quota_backend_bytes.set(server.limits().quota_bytes);
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));
         }
         metrics.alarms.reset();
-        for (kind, member) in server.state().alarms.read().iter() {
-            let kind = match kind {
-                alarm::AlarmKind::NoSpace => "NOSPACE",
-                alarm::AlarmKind::Corrupt => "CORRUPT",
-            };
-            metrics.alarms.with_label_values(&[&format!("{member:x}"), kind]).set(1);
+        for (kind, member) in server.state().alarms.read().public() {
+            metrics.alarms.with_label_values(&[&format!("{member:x}"), kind.as_str_name()]).set(1);
         }
     }
 }

@@ -6,11 +6,14 @@
 use std::{
     convert::Infallible,
     future::Future,
+    pin::pin,
+    sync::Arc,
     task::{Context, Poll},
 };
 
 use bytes::Bytes;
 use http::{Request as HttpRequest, Response as HttpResponse};
+use http_body_util::BodyExt;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
     request_op::Request as OpRequest,
@@ -37,12 +40,13 @@ use super::{
 use crate::core::{
     key_range::KeyRange,
     limits,
-    server::{ReadShare, ServerHandle, Stage},
+    server::{ReadShare, ServerHandle, Stage, WAIT_MAX},
     state::{
         apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
         mvcc::{RangeBudget, fits_in_budget},
         refusal::Refusal,
     },
+    transport::connection_info::ConnectionInfo,
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients. Their
@@ -86,6 +90,9 @@ where
         let server = self.server.clone();
         match request.uri().path() {
             "/etcdserverpb.KV/Range" => unary(request, server, ANY_SIZE, range_for_client),
+            "/etcdserverpb.KV/Put" | "/etcdserverpb.KV/Txn" if is_flooding(&server, request.extensions()) => {
+                refuse_unread(request.into_body(), server)
+            }
             "/etcdserverpb.KV/Put" => unary(request, server, ANY_SIZE, put),
             "/etcdserverpb.KV/DeleteRange" => unary(request, server, ANY_SIZE, delete_range),
             "/etcdserverpb.KV/Txn" => unary(request, server, NESTED_BYTES_MAX, reserved_txn),
@@ -106,6 +113,26 @@ where
 
 fn message_bytes_max(server: &ServerHandle) -> usize {
     server.limits().request_bytes_max + limits::GRPC_OVERHEAD_BYTES
+}
+
+/// Whether the connection has more waiting writes than can be served. An audit log needs each request.
+fn is_flooding(server: &ServerHandle, extensions: &http::Extensions) -> bool {
+    server.waiting_writes() > 0
+        && server.auth().audit().is_none()
+        && extensions.get::<Arc<ConnectionInfo>>().is_some_and(|connection| connection.usage.writes().is_full())
+}
+
+/// Refuses a request as if it had waited for capacity.
+fn refuse_unread(body: impl http_body::Body<Data = Bytes> + Send + 'static, server: ServerHandle) -> HttpFuture {
+    Box::pin(async move {
+        // Unread data would block the other calls of the connection.
+        let mut body = pin!(body);
+        while body.frame().await.is_some_and(|frame| frame.is_ok()) {}
+        Stage::Admission.begin();
+        server.clock().sleep(WAIT_MAX).await;
+        server.metrics().writes_refused.inc();
+        Ok(respond::<PutResponse>(Err(ApiError::TooManyRequests.into())).map(GrpcBody::Unary))
+    })
 }
 
 fn unary<B, Q, A, F, Fut>(request: HttpRequest<B>, server: ServerHandle, inline_max: usize, call: F) -> HttpFuture
@@ -315,6 +342,7 @@ async fn read_txn(
     request: TxnRequest,
 ) -> Result<Reserved<TxnResponse>, Status> {
     validate::txn(&request, server.limits().txn_ops_max)?;
+    server.activity().txn(credentials.address(), &request);
     let serializable = request
         .success
         .iter()

@@ -4,16 +4,16 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse, DowngradeInfo, DowngradeRequest,
+    AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo, DowngradeRequest,
     DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
-    SnapshotRequest, StatusRequest, StatusResponse, alarm_request::AlarmAction, downgrade_request::DowngradeAction,
-    maintenance_server,
+    SnapshotRequest, StatusRequest, StatusResponse, alarm_request::AlarmAction, maintenance_server,
 };
 use tonic::{Request, Response, Status};
 
 use super::{
     audited,
     blocking::run_blocking,
+    downgrade::downgrade,
     error::{ApiError, read_fault, unexpected_reply},
     header,
     metadata::accept_request,
@@ -24,7 +24,6 @@ use crate::core::{
     security::audit::Change,
     server::{ServerHandle, now},
     state::{
-        alarm::AlarmKind,
         apply::{Command, Reply},
         mvcc::{hash_kv, hash_state},
         refusal::Refusal,
@@ -44,29 +43,6 @@ impl MaintenanceService {
     pub fn new(server: ServerHandle) -> Self {
         Self { server }
     }
-}
-
-fn alarm_type(kind: AlarmKind) -> AlarmType {
-    match kind {
-        AlarmKind::NoSpace => AlarmType::Nospace,
-        AlarmKind::Corrupt => AlarmType::Corrupt,
-    }
-}
-
-/// Whether this version can be downgraded to `version`. The patch number may be missing.
-fn check_downgrade(version: &str) -> Result<(), ApiError> {
-    let numbers = version.split(['-', '+']).next().unwrap_or_default();
-    let parts: Option<Vec<u64>> = numbers.split('.').map(|part| part.parse().ok()).collect();
-    match parts.as_deref() {
-        Some([3, 6] | [3, 6, _]) => Ok(()),
-        Some([_, _] | [_, _, _]) => Err(ApiError::DowngradeTarget),
-        _ => Err(ApiError::DowngradeVersionFormat),
-    }
-}
-
-/// Removes the patch number: `3.7.0` becomes `3.7`.
-fn minor_of(version: &str) -> Option<String> {
-    version.rsplit_once('.').map(|(minor, _)| minor.to_owned())
 }
 
 /// Transfers leadership to `target`, and waits until it is the leader.
@@ -92,7 +68,9 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
 #[tonic::async_trait]
 impl maintenance_server::Maintenance for MaintenanceService {
     async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
-        let (credentials, request) = accept_request(&self.server, request)?;
+        let (credentials, mut request) = accept_request(&self.server, request)?;
+        // Unknown types count as none. Members use such numbers for further alarms.
+        request.set_alarm(request.alarm());
         // etcd 3.7.1 crashes on an unknown action.
         if AlarmAction::try_from(request.action).is_err() {
             return Err(ApiError::UnknownAlarmAction.into());
@@ -103,8 +81,9 @@ impl maintenance_server::Maintenance for MaintenanceService {
         };
         match audited::propose(&self.server, &credentials, request, check, Command::Alarm).await?? {
             Reply::Alarms { revision, raised } => {
-                let alarms =
-                    raised.into_iter().map(|(kind, member_id)| AlarmMember { member_id, alarm: alarm_type(kind).into() });
+                let alarms = raised
+                    .into_iter()
+                    .filter_map(|(kind, member_id)| Some(AlarmMember { member_id, alarm: kind.public_type()?.into() }));
                 Ok(Response::new(AlarmResponse { header: header::at(&self.server, revision), alarms: alarms.collect() }))
             }
             reply => Err(unexpected_reply(&reply)),
@@ -120,11 +99,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
         if node.leader == 0 {
             errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
         }
-        for (kind, member) in self.server.state().alarms.read().iter() {
-            errors.push(format!("memberID:{member} alarm:{}", alarm_type(kind).as_str_name()));
+        for (kind, member) in self.server.state().alarms.read().public() {
+            errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
         }
         let own = self.server.identity().member_id;
         let is_learner = self.server.state().members.read().get(own).is_some_and(|member| member.is_learner);
+        let target = self.server.state().members.read().downgrade().map(str::to_owned);
         Ok(Response::new(StatusResponse {
             header: header::at(&self.server, 0),
             version: limits::SERVER_VERSION.into(),
@@ -138,7 +118,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             is_learner,
             storage_version: limits::CLUSTER_VERSION.into(),
             db_size_quota: self.server.limits().quota_bytes,
-            downgrade_info: Some(DowngradeInfo::default()),
+            downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
         }))
     }
 
@@ -204,36 +184,6 @@ impl maintenance_server::Maintenance for MaintenanceService {
 
     async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        credentials.require_root(&self.server).await?;
-        match DowngradeAction::try_from(request.action) {
-            Ok(DowngradeAction::Validate | DowngradeAction::Enable) => {
-                check_downgrade(&request.version)?;
-                Err(Status::unimplemented("quorate: downgrades are not built yet"))
-            }
-            // Not an error, although there is no downgrade to cancel.
-            Ok(DowngradeAction::Cancel) => {
-                let version = self.server.state().members.read().cluster_version().and_then(minor_of).unwrap_or_default();
-                Ok(Response::new(DowngradeResponse { header: header::at(&self.server, 0), version }))
-            }
-            Err(_) => Err(ApiError::UnknownDowngradeAction.into()),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_downgrade_goes_one_minor_version_down_and_no_further() {
-        for version in ["3.6", "3.6.0", "3.6.9", "3.6.0-rc.1", "3.6.0+x", "03.6.0"] {
-            assert_eq!(check_downgrade(version), Ok(()), "{version}");
-        }
-        for version in ["3.7", "3.7.0", "3.5.0", "9.9.0", "2.6.0", "3.8.0"] {
-            assert_eq!(check_downgrade(version), Err(ApiError::DowngradeTarget), "{version}");
-        }
-        for version in ["", "x", "3", "v3.6.0", "3.6.0.0", " 3.6.0", "3..0", "-3.6.0"] {
-            assert_eq!(check_downgrade(version), Err(ApiError::DowngradeVersionFormat), "{version}");
-        }
+        Ok(Response::new(downgrade(&self.server, &credentials, request).await?))
     }
 }

@@ -1,19 +1,18 @@
 //! The storage quota: what a request costs, and the NOSPACE alarm.
 
-use quorate_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
-};
+use std::time::Duration;
+
+use quorate_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request};
 use tonic::Status;
 
-use super::{
-    blocking::run_blocking,
-    error::{ApiError, read_fault},
-};
+use super::error::{ApiError, read_fault};
 use crate::core::{
-    server::ServerHandle,
-    state::{alarm::AlarmKind, apply::Command},
+    server::{ServerHandle, Space},
+    state::alarm::AlarmKind,
 };
 
+/// Pause before a flush that a write waits for.
+const FLUSH_PAUSE: Duration = Duration::from_millis(2);
 /// Cost of a lease. Source: etcd.
 pub const LEASE_COST_BYTES: usize = 64;
 /// Cost of a put besides its key and value. Source: etcd.
@@ -25,27 +24,34 @@ pub const PUT_COST_BYTES: usize = 256;
 /// # Errors
 /// [`ApiError::NoSpace`].
 pub async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
-    if server.has_space_for(cost, 0) {
+    if server.space_for(cost, 0) == Space::Enough {
         return Ok(());
     }
-    // A compaction keeps the deletes of its revision until the next one, which needs a new revision. If
-    // they counted, a store in which everything was deleted could stay full for ever.
-    let on_thread = server.clone();
-    let read = move || on_thread.store().bytes_of_kept_deletes().map_err(|error| read_fault(&on_thread, error));
-    if server.has_space_for(cost, run_blocking(read).await?) {
-        return Ok(());
+    // In a box, so that other requests need no space for it.
+    Box::pin(check_short_space(server, cost)).await
+}
+
+async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
+    let uncounted = server.uncounted_bytes().await.map_err(|error| read_fault(server, error))?;
+    let (own, deadline) = (server.identity().member_id, server.clock().now() + server.limits().request_timeout);
+    while server.clock().now() < deadline {
+        match server.space_for(cost, uncounted) {
+            Space::Enough => return Ok(()),
+            Space::UnknownUntilFlush => {
+                // The changes may belong to a batch that is still being applied.
+                server.clock().sleep(FLUSH_PAUSE).await;
+                server.flush_applied().await?;
+            }
+            Space::DiskFull => return Err(ApiError::NoSpace.into()),
+            Space::QuotaFull => {
+                if !server.state().alarms.read().has(AlarmKind::NoSpace, own) {
+                    server.set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own).await;
+                }
+                return Err(ApiError::NoSpace.into());
+            }
+        }
     }
-    let member_id = server.identity().member_id;
-    if server.state().alarms.read().iter().any(|alarm| alarm == (AlarmKind::NoSpace, member_id)) {
-        return Err(ApiError::NoSpace.into());
-    }
-    let mut alarm = AlarmRequest { member_id, ..AlarmRequest::default() };
-    alarm.set_action(AlarmAction::Activate);
-    alarm.set_alarm(AlarmType::Nospace);
-    if let Err(error) = server.propose(Command::Alarm(alarm)).await {
-        tracing::warn!(%error, "the NOSPACE alarm is not raised yet");
-    }
-    Err(ApiError::NoSpace.into())
+    Err(ApiError::TooManyRequests.into())
 }
 
 /// Cost of a put.

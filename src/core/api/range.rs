@@ -125,9 +125,11 @@ async fn find(
     let mut reservation = server.response_budget().reservation();
     let found = match read(server, &request, inline, &mut reservation, false)? {
         Some(found) => found,
-        None => read_long(server, request, &mut reservation, credentials.reads(), may_split).await?,
+        None => read_long(server, &request, &mut reservation, credentials.reads(), may_split).await?,
     };
     read_timer.succeeded();
+    let bytes = found.records.as_ref().map_or(found.reply.kvs.frames().len(), |(_, bytes)| *bytes);
+    server.activity().read(credentials.address(), &request.key, bytes);
     check_auth_unchanged(server, &caller)?;
     request_timer.succeeded();
     Stage::Respond.begin();
@@ -138,7 +140,7 @@ async fn find(
 /// memory for it, it waits and reads the range again.
 async fn read_long(
     server: &ServerHandle,
-    request: RangeRequest,
+    request: &RangeRequest,
     reservation: &mut Reservation,
     share: Option<&ReadShare>,
     may_split: bool,

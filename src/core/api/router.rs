@@ -14,6 +14,7 @@ use quorate_proto::{
         auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
     },
     migration::migration_server::MigrationServer,
+    storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
 };
@@ -37,6 +38,7 @@ use super::{
     maintenance::MaintenanceService,
     migration::MigrationService,
     reflection::ReflectionService,
+    storage::StorageService,
     unary::{GrpcBody, HttpFuture},
     watch::WatchService,
 };
@@ -52,6 +54,7 @@ pub struct GrpcRouter {
     pub auth: AuthServer<AuthService>,
     pub maintenance: MaintenanceServer<MaintenanceService>,
     pub migration: MigrationServer<MigrationService>,
+    pub storage: StorageServer<StorageService>,
     pub lock: LockServer<LockService>,
     pub election: ElectionServer<ElectionService>,
     pub health: HealthServer<HealthCheck>,
@@ -89,6 +92,7 @@ where
             "etcdserverpb.Auth" => by_tonic(self.auth.call(request)),
             "etcdserverpb.Maintenance" => by_tonic(self.maintenance.call(request)),
             "quorate.migration.Migration" => by_tonic(self.migration.call(request)),
+            "quorate.storage.Storage" => by_tonic(self.storage.call(request)),
             "v3lockpb.Lock" => by_tonic(self.lock.call(request)),
             "v3electionpb.Election" => by_tonic(self.election.call(request)),
             "grpc.health.v1.Health" => by_tonic(self.health.call(request)),

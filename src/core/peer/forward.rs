@@ -9,7 +9,7 @@ use quorate_proto::peer as wire;
 use tonic::{Response, Status};
 
 use super::{
-    HashLink, LeaderFuture, LeaderLink,
+    HashLink, HashScope, LeaderFuture, LeaderLink,
     dial::{Client, causes},
     limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
     outbox::Outbox,
@@ -40,11 +40,18 @@ impl LeaderLink for Outbox {
 }
 
 impl HashLink for Outbox {
-    fn hash_kv(&self, member: u64, revision: i64) -> LeaderFuture<wire::HashReply> {
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
         let client = self.client(member);
         Box::pin(async move {
             let mut client = client?;
-            let hashed = tokio::time::timeout(HASH_TIMEOUT, client.hash_kv(wire::HashQuery { revision })).await;
+            let call = async {
+                match scope {
+                    HashScope::History(revision) => client.hash_kv(wire::HashQuery { revision }).await,
+                    HashScope::Compaction(revision) => client.hash_compaction(wire::HashQuery { revision }).await,
+                    HashScope::Changes { after, to } => client.hash_changes(wire::ChangesQuery { after, to }).await,
+                }
+            };
+            let hashed = tokio::time::timeout(HASH_TIMEOUT, call).await;
             hashed.map_err(|_| Status::deadline_exceeded(format!("no hash within {HASH_TIMEOUT:?}")))?.map(Response::into_inner)
         })
     }

@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap, transpo
 use tracing::{debug, warn};
 
 use super::{
-    Inbound, LinkEvent,
+    HashScope, Inbound, LinkEvent, RepairStep,
     accept::{Incoming, PeerListener},
     dial::Removal,
     directories::CompareError,
@@ -43,6 +43,7 @@ use super::{
     message_type::Route,
     outbox::Outbox,
     queue::Outgoing,
+    repair::send_rows,
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
@@ -144,6 +145,13 @@ impl Listener {
         }))
     }
 
+    /// Checks the directories of a damaged member, which calls without `Identify`.
+    async fn check_directories(&self, from: u64, directories: &[wire::Directory]) -> Result<&Arc<Outbox>, Status> {
+        let outbox = self.outbox.as_ref().ok_or_else(|| Status::unavailable("this member has no links"))?;
+        outbox.directories().compare(from, directories).await.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        Ok(outbox)
+    }
+
     fn call_back(&self, from: u64) {
         if let Some(outbox) = &self.outbox {
             outbox.retry_now(from);
@@ -154,6 +162,7 @@ impl Listener {
 #[tonic::async_trait]
 impl Peer for Listener {
     type ReplicateStream = MessageStream;
+    type FetchSnapshotStream = ReceiverStream<Result<wire::SnapshotChunk, Status>>;
     type ControlStream = MessageStream;
     type SnapshotStream = ReceiverStream<Result<wire::SnapshotAnswer, Status>>;
 
@@ -213,7 +222,32 @@ impl Peer for Listener {
 
     async fn hash_kv(&self, request: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
         self.admit(request.metadata())?;
-        self.inbound.hash_kv(request.into_inner().revision).await.map(Response::new)
+        self.inbound.hash(HashScope::History(request.into_inner().revision)).await.map(Response::new)
+    }
+
+    async fn hash_compaction(&self, request: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
+        self.admit(request.metadata())?;
+        self.inbound.hash(HashScope::Compaction(request.into_inner().revision)).await.map(Response::new)
+    }
+
+    async fn hash_changes(&self, request: Request<wire::ChangesQuery>) -> Result<Response<wire::HashReply>, Status> {
+        self.admit(request.metadata())?;
+        let wire::ChangesQuery { after, to } = request.into_inner();
+        self.inbound.hash(HashScope::Changes { after, to }).await.map(Response::new)
+    }
+
+    async fn report_damage(&self, request: Request<wire::DamageReport>) -> Result<Response<wire::DamageReply>, Status> {
+        let from = self.admit(request.metadata())?;
+        self.check_directories(from, &request.get_ref().directories).await?;
+        let step = if request.get_ref().is_repaired { RepairStep::Finish } else { RepairStep::Report };
+        Ok(Response::new(wire::DamageReply { is_repair_requested: self.inbound.repair_step(from, step).await? }))
+    }
+
+    async fn fetch_snapshot(&self, request: Request<wire::Introduction>) -> Result<Response<Self::FetchSnapshotStream>, Status> {
+        let from = self.admit(request.metadata())?;
+        let outbox = self.check_directories(from, &request.get_ref().directories).await?;
+        self.inbound.repair_step(from, RepairStep::Fetch(outbox.clone())).await?;
+        send_rows(Arc::clone(&outbox.source)).map(Response::new)
     }
 
     async fn reach_me_at(&self, request: Request<wire::Caller>) -> Result<Response<wire::MovedMembers>, Status> {

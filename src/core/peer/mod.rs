@@ -45,6 +45,7 @@ pub mod message_type;
 mod moved_members;
 mod outbox;
 mod queue;
+mod repair;
 mod repeated_warnings;
 #[cfg(test)]
 mod tests;
@@ -60,6 +61,7 @@ pub use introduction::Ids;
 pub use limits::AcceptLimits;
 pub use listener::serve;
 pub use outbox::Outbox;
+pub use repair::{RepairClient, RepairStep};
 
 use std::{
     future::Future,
@@ -106,17 +108,28 @@ pub trait Inbound: Send + Sync + 'static {
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
     /// Promotes a learner to a voter, if this member is the leader.
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
-    /// Hashes the history up to `revision`, after everything that was acknowledged has been
-    /// applied.
-    fn hash_kv(&self, revision: i64) -> LeaderFuture<wire::HashReply>;
+    /// Returns a hash, after everything that was acknowledged has been applied.
+    fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply>;
+    /// Takes a step for a damaged member. Returns whether an operator has requested its repair.
+    fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
 }
 
+/// What a hash covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HashScope {
+    /// All history up to a revision.
+    History(i64),
+    /// The same, as it was computed for the compaction at this revision.
+    Compaction(i64),
+    /// The changes of the main revisions `(after, to]`.
+    Changes { after: i64, to: i64 },
+}
+
 /// Asks other members for the hash of their data. Implemented by [`Outbox`].
 pub trait HashLink: Send + Sync {
-    /// Returns the hash of a member's history up to `revision`.
-    fn hash_kv(&self, member: u64, revision: i64) -> LeaderFuture<wire::HashReply>;
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
 }
 
 /// Calls that only the leader can answer. Implemented by [`Outbox`].

@@ -33,7 +33,7 @@ use crate::core::security::tls::ClientTls;
 pub struct Outbox {
     caller: Caller,
     inbound: Arc<dyn Inbound>,
-    source: Arc<dyn SnapshotSource>,
+    pub(super) source: Arc<dyn SnapshotSource>,
     runtime: Handle,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,

@@ -58,7 +58,7 @@ pub use effects::{Effects, Followers, Leadership, ProposeError, ReadReady, Role,
 pub use log_store::{HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite};
 pub use message_checks::term_max;
 pub use node::{Node, NodeOptions};
-pub use recover::{bootstrap, change_entry, recover};
+pub use recover::{bootstrap, change_entry, recover, start_after_repair};
 
 /// A committed log entry for the state machine.
 #[derive(Clone, Debug)]

@@ -27,6 +27,13 @@ pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(
     log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }])
 }
 
+/// Starts the empty log of a repaired member after the state that it has fetched.
+pub fn start_after_repair(log: &dyn LogStore, applied: &AppliedState, member: u64) -> Result<(), LogFault> {
+    // The vote for itself keeps it from voting twice in this term.
+    let hard_state = Some(HardState { term: applied.term, vote: member, commit: applied.index });
+    log.write(&[LogWrite { reset: Some(applied.point()), hard_state, ..LogWrite::default() }])
+}
+
 /// Returns the log entry of a membership change, for a log that no node runs on. The state machine
 /// gets `context`.
 pub fn change_entry(index: u64, term: u64, change: MembershipChange, context: Bytes) -> LogEntry {

@@ -43,6 +43,8 @@ pub struct Parts {
     pub limits: RequestLimits,
     /// Applying a batch for longer than this is logged.
     pub slow_apply: Duration,
+    /// Whether new records are compressed on disk.
+    pub compresses: bool,
     pub state: SharedState,
     pub applier: Applier,
     pub log: Arc<dyn LogStore>,
@@ -130,6 +132,7 @@ impl Assembly {
             auth,
             response_budget: Arc::clone(&response_budget),
             write_admission: WriteAdmission::default(),
+            activity: Default::default(),
             on_fault: Box::new(move |fault| on_fault(fault)),
         });
         let inbound = Arc::new(PeerHandler {
@@ -160,7 +163,9 @@ impl Assembly {
             clock: clock.clone(),
             known_leader: 0,
         };
-        let flusher = Flusher { applier, backend, node, signal: flush, woken, sweep, files, metrics, clock };
+        let (compressor, defragmenting) = (parts.compresses.then(Mutex::default), Mutex::default());
+        let flusher =
+            Flusher { applier, backend, node, signal: flush, woken, sweep, files, metrics, clock, compressor, defragmenting };
         Ok(Self { server, watch, inbound, raft, apply, flusher, watch_loop, hash_jobs })
     }
 }

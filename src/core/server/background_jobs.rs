@@ -98,6 +98,9 @@ async fn decide_cluster_version(server: &ServerHandle) {
     }
     let next = {
         let members = server.state().members.read();
+        if members.downgrade().is_some() {
+            return;
+        }
         let version_of = |id| {
             if id == server.identity().member_id {
                 Some(limits::SERVER_VERSION.to_owned())
@@ -190,6 +193,7 @@ pub(super) mod tests {
             auth: Arc::default(),
             response_budget: ResponseBudget::new(1000),
             write_admission: Default::default(),
+            activity: Default::default(),
             metrics: Arc::new(Metrics::new(&[], false)),
             clock,
         })

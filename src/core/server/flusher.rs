@@ -14,8 +14,9 @@
 //! much in this way, the sweep pauses until the snapshot is closed, and flushes become less
 //! frequent.
 
+mod defragment;
+
 use std::{
-    io,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -27,7 +28,11 @@ use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::{BackendFiles, Progress, SweepProgress, metrics::Metrics, node_handle::NodeHandle, sweep_progress::Slice};
+use self::defragment::Defragmenting;
+use super::{
+    ApplyProgress, BackendFiles, DEFRAGMENT_STEP_BYTES, Progress, SweepProgress, metrics::Metrics, node_handle::NodeHandle,
+    sweep_progress::Slice,
+};
 use crate::core::{
     clock::Clock,
     raft::AppliedState,
@@ -35,7 +40,7 @@ use crate::core::{
         apply::{Applier, ClosedGeneration, read_applied},
         mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
     },
-    storage::backend::{Backend, BackendError, Result, Sizes},
+    storage::backend::{Backend, Batch, Compressor, Result, Sizes},
 };
 
 /// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
@@ -51,6 +56,8 @@ const FLUSH_INTERVAL_GROWING: Duration = Duration::from_secs(10);
 const GROWTH_PART: u64 = 8;
 /// Records in one sweep plan. More records save writes but take about 100 bytes of memory each.
 const RECORDS_PER_PLAN: usize = 500_000;
+/// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
+const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
 /// Rows deleted in one slice of the sweep.
 const SWEEP_ROWS: usize = 5_000;
 
@@ -67,8 +74,10 @@ pub enum Wake {
     /// Flush now, whatever the size.
     Flush,
     /// Rewrite the disk file without unused pages, and reply when the new file is in use.
-    Defragment(oneshot::Sender<std::result::Result<(), String>>),
+    Defragment(DefragmentReply),
 }
+
+type DefragmentReply = oneshot::Sender<std::result::Result<(), String>>;
 
 /// Largest number of queued requests.
 const WAKES_MAX: usize = 16;
@@ -76,6 +85,8 @@ const WAKES_MAX: usize = 16;
 struct Shared {
     allocated: AtomicU64,
     in_use: AtomicU64,
+    usable: AtomicU64,
+    flushed: ApplyProgress,
     stopped: AtomicBool,
     slow_apply_micros: AtomicUsize,
 }
@@ -88,6 +99,8 @@ impl FlushSignal {
         let shared = Shared {
             allocated: AtomicU64::new(0),
             in_use: AtomicU64::new(0),
+            usable: AtomicU64::new(u64::MAX),
+            flushed: ApplyProgress::default(),
             stopped: AtomicBool::new(false),
             slow_apply_micros: AtomicUsize::new(slow_apply.as_micros() as usize),
         };
@@ -100,6 +113,19 @@ impl FlushSignal {
         match self.wake.try_send(Wake::Flush) {
             Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
         }
+    }
+
+    /// Flushes the entries up to an applied index, and waits until they are on disk.
+    pub async fn flush_until(&self, index: u64) {
+        if self.shared.flushed.index() < index && self.wake.is_empty() {
+            self.now();
+        }
+        self.shared.flushed.reached(index).await;
+    }
+
+    /// Bytes that new data may take on the disk, as of the last flush.
+    pub fn usable_bytes(&self) -> u64 {
+        self.shared.usable.load(Ordering::Relaxed)
     }
 
     /// Sends a request. It is dropped when the queue is full.
@@ -160,6 +186,9 @@ pub struct Flusher {
     pub files: Arc<dyn BackendFiles>,
     pub metrics: Arc<Metrics>,
     pub clock: Clock,
+    /// `None` if new records are stored without compression.
+    pub compressor: Option<Mutex<Compressor>>,
+    pub defragmenting: Mutex<Defragmenting>,
 }
 
 /// What the disk contains as of the last flush.
@@ -200,11 +229,14 @@ impl Flusher {
         let mut on_disk = self.on_disk()?;
         loop {
             let stopping = self.signal.is_stopped();
+            let began = self.clock.now();
             let more = self.flush(&mut on_disk)?;
             if stopping {
                 return Ok(());
             }
-            let wait = match more {
+            let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
+            self.measure_disk()?;
+            let wait = match more || is_defragmenting {
                 true => Duration::ZERO,
                 false if self.is_growing() => FLUSH_INTERVAL_GROWING,
                 false => FLUSH_INTERVAL,
@@ -214,11 +246,7 @@ impl Flusher {
             // The next flush serves all queued requests for one.
             for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
                 if let Wake::Defragment(done) = wake {
-                    self.metrics.defrag_inflight.set(1);
-                    let answer = self.defragment()?;
-                    self.metrics.defrag_inflight.set(0);
-                    // The caller may be gone. The file is defragmented all the same.
-                    let _ = done.send(answer.map_err(|error| format!("quorate: {error}")));
+                    self.begin_defragmenting(done);
                 }
             }
         }
@@ -231,49 +259,35 @@ impl Flusher {
     /// When it cannot be read.
     pub fn on_disk(&self) -> Result<OnDisk> {
         let state = self.backend.state();
-        self.signal.set_disk_sizes(state.durable.sizes()?);
+        self.measure_disk()?;
         let disk = state.durable.read()?;
-        let applied_index = read_applied(disk.as_ref())?.index;
+        let AppliedState { index: applied_index, term, .. } = read_applied(disk.as_ref())?;
+        self.signal.shared.flushed.advance(applied_index, term);
         Ok(OnDisk { applied_index, main_revision: StoredRevisions::read(disk.as_ref())?.current, sweep_started: None })
     }
 
-    /// Rewrites the disk file without unused pages.
-    ///
-    /// # Errors
-    /// The inner error goes to the caller; nothing has changed. The outer error is a fault: it is
-    /// unknown which file a restart will use, and both exist.
-    pub fn defragment(&self) -> Result<Result<()>> {
-        let started = self.clock.now();
-        let before = self.signal.disk_sizes();
-        // Flushes run on this thread too, so none can happen between the copy and the exchange.
-        let copied_from = self.backend.state();
-        let path = self.files.new_path();
-        let copied = copied_from.durable.copy_compacted(&path).and_then(|()| self.files.open(&path));
-        let copy = match copied {
-            Ok(copy) => copy,
-            Err(error) => {
-                self.files.remove(&path);
-                return Ok(Err(error));
+    /// Continues a defragmentation for about this time. Returns whether there is more to copy.
+    fn defragment_for(&self, time: Duration) -> Result<bool> {
+        let until = self.clock.now() + time;
+        while self.defragment_step(DEFRAGMENT_STEP_BYTES)? {
+            if self.clock.now() >= until || self.signal.is_stopped() {
+                return Ok(true);
             }
-        };
-        // Locked so that no received snapshot replaces the state that was copied.
-        let mut applier = self.applier.lock();
-        if !Arc::ptr_eq(&self.backend.state().durable, &copied_from.durable) {
-            drop(copy);
-            self.files.remove(&path);
-            tracing::info!("a received snapshot replaced the state that was being defragmented");
-            return Ok(Ok(()));
         }
-        let installed = self.files.install(&path);
-        installed.map_err(|error| BackendError::Io { path: path.display().to_string(), source: io::Error::other(error) })?;
-        applier.exchange_disk(Arc::clone(&copy));
-        drop(applier);
-        let after = copy.sizes()?;
-        self.signal.set_disk_sizes(after);
-        let took = self.clock.now() - started;
-        self.metrics.backend_defrag_duration.observe(took.as_secs_f64());
-        tracing::info!(?took, bytes_before = before.allocated, bytes_after = after.allocated, "finished defragmenting directory");
-        Ok(Ok(()))
+        Ok(false)
+    }
+
+    /// Publishes the size of the file and the space that is left for it.
+    fn measure_disk(&self) -> Result<()> {
+        let durable = &self.backend.state().durable;
+        let sizes = durable.sizes()?;
+        self.signal.set_disk_sizes(sizes);
+        let reusable = if durable.grown_under_snapshot() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        self.signal
+            .shared
+            .usable
+            .store(self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)), Ordering::Relaxed);
+        Ok(())
     }
 
     /// Flushes all changes and sweeps one slice. Returns whether there is more to sweep.
@@ -302,12 +316,28 @@ impl Flusher {
     /// When the disk fails.
     pub fn commit(&self, flushing: &Flushing) -> Result<()> {
         let started = self.clock.now();
-        flushing.flush.commit()?;
+        self.write(&flushing.flush)?;
         let took = self.clock.now() - started;
         self.metrics.backend_commit_duration.observe(took.as_secs_f64());
         self.metrics.backend_commit_write_duration.observe(took.as_secs_f64());
         tracing::debug!(?took, index = flushing.applied.index, versions = flushing.versions, "flushed");
         Ok(())
+    }
+
+    /// Commits a flush through the compressor and a running defragmentation.
+    fn write(&self, flush: &Flush) -> Result<()> {
+        let (mut compressor, mut defragmenting) = (self.compressor.as_ref().map(Mutex::lock), self.defragmenting.lock());
+        if let Some(compressor) = &mut compressor {
+            compressor.prepare(&*flush.durable().read()?)?;
+        }
+        let mut write = |batch: &mut dyn Batch| match &mut compressor {
+            Some(compressor) => flush.write(&mut compressor.wrap(batch)),
+            None => flush.write(batch),
+        };
+        flush.durable().commit(&mut |batch| match &mut defragmenting.running {
+            Some((running, _)) => write(&mut running.wrap(batch)),
+            None => write(batch),
+        })
     }
 
     /// Reports a commit to readers and to the node loop. Returns whether there is more to sweep.
@@ -316,8 +346,10 @@ impl Flusher {
     /// When the disk cannot be read.
     pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
         let Flushing { flush, applied, main_revision, slice, versions: _, started } = flushing;
+        // Before the generation is dropped, so that the quota never misses it.
+        self.measure_disk()?;
         let swept = flush.finish(&self.backend);
-        self.signal.set_disk_sizes(self.backend.state().durable.sizes()?);
+        self.signal.shared.flushed.advance(applied.index, applied.term);
         (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
         self.node.progress(Progress::Flushed(applied));
         if let (Some(slice), Some(SweepSlice { rows, end })) = (slice, swept) {

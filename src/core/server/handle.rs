@@ -1,6 +1,7 @@
 //! [`ServerHandle`]: the entry point for requests. It proposes commands and makes reads
 //! linearizable.
 
+use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use scopeguard::ScopeGuard;
 use std::{
     sync::{
@@ -11,8 +12,8 @@ use std::{
 };
 
 use super::{
-    ApplyProgress, CompactHashes, FlushSignal, LeaseClock, PendingRequests, ReadShare, ReadTurn, Reservation, ResponseBudget,
-    Stage, SweepProgress, Unavailable, WriteAdmission, WriteQueue,
+    Activity, ApplyProgress, CompactHashes, FlushSignal, LeaseClock, PendingRequests, ReadShare, ReadTurn, Reservation,
+    ResponseBudget, Stage, SweepProgress, Unavailable, WriteAdmission, WriteQueue,
     metrics::Metrics,
     node_handle::{NodeHandle, ReadError},
     pending_requests::Delivery,
@@ -25,6 +26,7 @@ use crate::core::{
     peer::SharedTransport,
     security::users::Authenticator,
     state::{
+        alarm::AlarmKind,
         apply::{Command, Proposal, Reply, SharedState},
         auth::Author,
         mvcc::MvccStore,
@@ -82,6 +84,7 @@ pub struct ServerParts {
     pub auth: Arc<Authenticator>,
     pub response_budget: Arc<ResponseBudget>,
     pub write_admission: WriteAdmission,
+    pub activity: Activity,
     /// Set when the other members have removed this one.
     pub removed: Arc<AtomicBool>,
     /// Called with the reason why this member must stop.
@@ -391,15 +394,25 @@ impl ServerHandle {
         Ok(self.is_leader())
     }
 
-    /// Whether a write of this size fits within the quota, together with the writes that are not on
-    /// disk yet, but without `uncounted` bytes.
-    pub fn has_space_for(&self, cost_bytes: usize, uncounted: usize) -> bool {
-        let quota = self.0.limits.quota_bytes;
-        if cost_bytes == 0 || quota < 0 {
-            return true;
+    /// Counts requests for `quorate top`.
+    pub fn activity(&self) -> &Activity {
+        &self.0.activity
+    }
+
+    /// Waits until everything that is applied now is in the state file.
+    ///
+    /// # Errors
+    /// [`Unavailable::Timeout`] after the request timeout.
+    pub async fn flush_applied(&self) -> Result<(), Unavailable> {
+        let flushed = self.0.flush.flush_until(self.0.progress.index());
+        self.0.clock.timeout(self.0.limits.request_timeout, flushed).await.map_err(|_| Unavailable::Timeout)
+    }
+
+    /// Raises or disarms an alarm. A failure is logged; the caller tries again at its next check.
+    pub async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
+        let outcome = self.propose(Command::Alarm(kind.request(action, member))).await;
+        if !matches!(outcome, Ok(Ok(_))) {
+            tracing::warn!(?kind, ?action, ?outcome, member_id = format!("{member:x}"), "the alarm was not changed");
         }
-        let in_memory = self.0.state.store.backend().unflushed_bytes();
-        let in_use = self.0.flush.disk_sizes().in_use.saturating_sub(uncounted as u64);
-        in_use.saturating_add((in_memory + cost_bytes) as u64) < quota.cast_unsigned()
     }
 }

@@ -16,6 +16,7 @@
 //! - `flush` ([`flusher`]): writes applied changes to the disk and deletes compacted history.
 //! - `watch` ([`watch_loop`]): sends revisions to watchers.
 //! - `hash` (`compact_hashes`): hashes the history at each compaction.
+//! - `scrub` ([`corruption`]): verifies the checksums of all stored data.
 //! - Requests of clients run on tokio's workers. Links to other members have a runtime of their
 //!   own.
 //!
@@ -33,13 +34,15 @@ pub mod leases;
 pub mod login;
 mod stop;
 
+mod activity;
 mod apply_loop;
 mod apply_progress;
 mod assembly;
 mod auto_compaction;
 mod background_jobs;
 mod compact_hashes;
-mod corruption_check;
+pub mod corruption;
+mod defragmentation;
 mod directory_conflicts;
 mod flusher;
 mod handle;
@@ -59,6 +62,7 @@ mod removal;
 mod request_stages;
 mod response_budget;
 mod snapshots;
+mod space;
 #[cfg(test)]
 mod state_tests;
 mod sweep_progress;
@@ -82,11 +86,12 @@ pub use self::removal::RemovalConfirmations;
 pub use self::response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget};
 pub use self::snapshots::{BackendFiles, BackendSnapshotSource, ReceivedSnapshots};
 pub use self::watch_history::StoreHistory;
+pub use activity::Activity;
 pub use apply_loop::ApplyLoop;
 pub use apply_progress::ApplyProgress;
 pub use assembly::{Assembly, AssemblyError, Parts, peers_of};
 pub use compact_hashes::{CompactHashes, HashJobs};
-pub use corruption_check::check_corruption;
+pub use defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation, NewStateFile};
 pub use flusher::{FlushSignal, Flusher, Flushing, OnDisk, Wake};
 pub use handle::{Identity, RequestLimits, ServerHandle, ServerParts};
 pub use measured_log::MeasuredLog;
@@ -95,9 +100,10 @@ pub use peers::PeerHandler;
 pub use pinned_records::PinnedRecords;
 pub use publishing::{agree_on_origin, publish};
 pub use request_stages::{Stage, Stages};
+pub use space::{Space, run_nospace_recovery, run_space_warnings};
 pub use stop::Stop;
 pub use sweep_progress::SweepProgress;
-pub use write_admission::{WriteAdmission, WriteQueue};
+pub use write_admission::{WAIT_MAX, WriteAdmission, WriteQueue};
 
 /// A task for the apply thread. The node loop sends them in order.
 #[derive(Debug)]

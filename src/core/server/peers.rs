@@ -3,15 +3,19 @@
 use std::sync::Arc;
 
 use prost::Message;
-use quorate_proto::peer as wire;
+use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 
 use super::{
-    ChangeError, ReceivedSnapshots, RemovalConfirmations, ServerHandle, Unavailable, directory_conflicts::DirectoryConflicts,
+    ChangeError, ReceivedSnapshots, RemovalConfirmations, ServerHandle, Unavailable, corruption::Comparison,
+    directory_conflicts::DirectoryConflicts,
 };
 use crate::core::{
     limits::SERVER_VERSION,
-    peer::{DirectoryMismatch, Inbound, LeaderFuture, LinkEvent, PackedRows, SnapshotSink, SnapshotTransferEvent},
-    state::refusal::Refusal,
+    peer::{
+        DirectoryMismatch, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
+        SnapshotTransferEvent,
+    },
+    state::{alarm::AlarmKind, apply::Command, refusal::Refusal},
 };
 
 /// Handles what other members send.
@@ -115,12 +119,29 @@ impl Inbound for PeerHandler {
         })
     }
 
-    fn hash_kv(&self, revision: i64) -> LeaderFuture<wire::HashReply> {
+    fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        let server = self.server.clone();
+        Box::pin(async move { server.hash_here(scope).await })
+    }
+
+    fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool> {
         let server = self.server.clone();
         Box::pin(async move {
+            let has = |kind, member| server.state().alarms.read().has(kind, member);
             server.linearizable().await.map_err(status)?;
-            let hashed = server.hash_kv_here(revision).await.map_err(tonic::Status::failed_precondition)?;
-            Ok(wire::HashReply { hash: hashed.hash, compact_revision: hashed.compact_revision })
+            if !matches!(step, RepairStep::Report) || !has(AlarmKind::Damaged, member) {
+                let action = if matches!(step, RepairStep::Finish) { AlarmAction::Deactivate } else { AlarmAction::Activate };
+                let outcome = server.propose(Command::Alarm(AlarmKind::Damaged.request(action, member))).await.map_err(status)?;
+                outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
+            }
+            if let RepairStep::Fetch(link) = step {
+                // Two wrong copies would outvote the right one.
+                if !(Comparison { server: server.clone(), link }).is_confirmed().await {
+                    return Err(tonic::Status::unavailable("no quorum has the same data as this member"));
+                }
+                server.flush_applied().await.map_err(status)?;
+            }
+            Ok(has(AlarmKind::RepairRequested, member))
         })
     }
 

@@ -22,6 +22,7 @@ use crate::core::{
     storage::{
         backend::{Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Table, table::meta},
         data_dir::DataDir,
+        disk_space::DiskSpace,
     },
 };
 
@@ -158,11 +159,19 @@ pub trait BackendFiles: Send + Sync + 'static {
     /// # Errors
     /// A text. It is then unknown which of the two files a restart uses; both exist.
     fn install(&self, path: &Path) -> Result<(), String>;
+    /// The space of their disk, if it is known.
+    fn disk_space(&self) -> Option<DiskSpace> {
+        None
+    }
     /// Removes an unused file.
     fn remove(&self, path: &Path);
 }
 
 impl BackendFiles for DataDir {
+    fn disk_space(&self) -> Option<DiskSpace> {
+        DataDir::disk_space(self)
+    }
+
     fn new_path(&self) -> PathBuf {
         self.new_state_path()
     }

@@ -155,14 +155,20 @@ impl SweepProgress {
 
     /// Waits until the compaction at `revision` is complete on the disk, except for what is pinned.
     pub async fn reached(&self, revision: i64) {
+        self.wait_until(|sweep| sweep.swept >= revision.min(sweep.oldest_pinned())).await;
+    }
+
+    /// Like [`Self::reached`], but also waits for what is pinned.
+    pub async fn completed(&self, revision: i64) {
+        self.wait_until(|sweep| sweep.swept >= revision).await;
+    }
+
+    async fn wait_until(&self, is_done: impl Fn(&Sweep) -> bool) {
         loop {
             let mut moved = std::pin::pin!(self.moved.notified());
             moved.as_mut().enable();
-            {
-                let sweep = self.sweep.lock();
-                if sweep.swept >= revision.min(sweep.oldest_pinned()) {
-                    return;
-                }
+            if is_done(&self.sweep.lock()) {
+                return;
             }
             moved.await;
         }

@@ -12,8 +12,17 @@
 //! - Further writes wait. Connections take turns, so a client with few requests is served soon.
 //! - A write that has waited for [`WAIT_MAX`] in a long queue is refused. It is not refused at once,
 //!   because clients would send it again at once, and the refusals would use up the CPU.
+//! - After a refusal, the queue of that connection is limited to what it gets in half that time.
+//!   Further puts and transactions are refused after the same wait, but are not decoded.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
@@ -25,10 +34,12 @@ pub const CAPACITY: usize = 8192;
 /// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1 KiB.
 const WAITING_KIB_MAX: usize = 256 * 1024;
 /// How long a write waits in a long queue.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+pub const WAIT_MAX: Duration = Duration::from_secs(1);
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
+/// This many writes of one connection may always wait.
+const USEFUL_LENGTH_MIN: usize = 4;
 
 /// See the module.
 pub struct WriteAdmission {
@@ -42,7 +53,21 @@ pub struct WriteAdmission {
 
 /// The waiting writes of one connection. Only the first one competes with other connections.
 #[derive(Default)]
-pub struct WriteQueue(Mutex<()>);
+pub struct WriteQueue {
+    first: Mutex<()>,
+    waiting: AtomicUsize,
+    /// Counts the writes that were admitted after waiting.
+    admitted: AtomicUsize,
+    /// The length beyond which writes would wait in vain. 0 unless one was refused since the queue was empty.
+    useful_length: AtomicUsize,
+}
+
+impl WriteQueue {
+    /// Whether another write would wait in vain. It need not be decoded then.
+    pub fn is_full(&self) -> bool {
+        (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
+    }
+}
 
 /// A write's part of the capacity.
 pub type WritePermit = OwnedSemaphorePermit;
@@ -87,16 +112,24 @@ impl WriteAdmission {
 
     async fn wait(&self, cost: u32, queue: &WriteQueue, clock: &Clock, timeout: Duration) -> Result<WritePermit, Unavailable> {
         let _counted = Arc::clone(&self.waiting);
+        if queue.waiting.fetch_add(1, Relaxed) == 0 {
+            queue.useful_length.store(0, Relaxed);
+        }
+        scopeguard::defer! { queue.waiting.fetch_sub(1, Relaxed); }
+        let admitted_before = queue.admitted.load(Relaxed);
         let deadline = clock.now() + timeout;
         let mut acquire = pin!(async {
-            let _first = queue.0.lock().await;
+            let _first = queue.first.lock().await;
             Arc::clone(&self.capacity).acquire_many_owned(cost).await.expect("the semaphore is never closed")
         });
         loop {
             if let Ok(permit) = clock.timeout(WAIT_MAX, &mut acquire).await {
+                queue.admitted.fetch_add(1, Relaxed);
                 return Ok(permit);
             }
             if self.waiting() > SHORT_QUEUE || clock.now() >= deadline {
+                let served = queue.admitted.load(Relaxed).wrapping_sub(admitted_before);
+                queue.useful_length.store((served / 2).max(USEFUL_LENGTH_MIN), Relaxed);
                 return Err(Unavailable::TooManyRequests);
             }
         }
@@ -141,6 +174,8 @@ mod tests {
             time.set(start + wait, 0);
             writes.iter_mut().filter_map(FutureExt::now_or_never).filter(Result::is_err).count()
         };
-        assert_eq!([Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, TIMEOUT].map(&mut refused_after), [0, 10, 0, SHORT_QUEUE]);
+        let steps =
+            [Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, TIMEOUT].map(|wait| (refused_after(wait), admission.local.is_full()));
+        assert_eq!(steps, [(0, false), (10, true), (0, true), (SHORT_QUEUE, false)]);
     }
 }

@@ -67,6 +67,8 @@ impl AppliedLog {
             // There are no migrations and no HTTP requests in the simulator.
             Command::Migration(_)
             | Command::Tree(_)
+            | Command::Quota(_)
+            | Command::Downgrade(_)
             | Command::LeaseExpire(_)
             | Command::LeaseCheckpoint(_)
             | Command::Alarm(_)

@@ -189,13 +189,6 @@ impl Durable for Store {
     fn sizes(&self) -> Result<Sizes> {
         self.store.sizes()
     }
-
-    fn copy_compacted(&self, target: &Path) -> Result<()> {
-        self.check()?;
-        let copy = Arc::new((*self.store).clone());
-        self.disk.files.lock().states.insert(target.to_owned(), copy);
-        Ok(())
-    }
 }
 
 /// Log writes that were handed over and are not yet synced, in order.

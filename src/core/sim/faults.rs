@@ -33,6 +33,8 @@ pub enum Kind {
     Transfer,
     /// A member defragments its database.
     Defragment,
+    /// A member replaces its state and log by a snapshot. Happens only in the scenario `repairs`.
+    Repair,
     /// Operators change the membership. They act on their own, so this kind has no weight.
     Members,
     /// Clients act as users, and administrators change permissions. Not a fault, but it can be
@@ -63,7 +65,7 @@ pub const WEIGHTS: [(u32, Kind); 14] = [
 ];
 
 impl Kind {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,
@@ -78,6 +80,7 @@ impl Kind {
         Self::WallClock,
         Self::Transfer,
         Self::Defragment,
+        Self::Repair,
         Self::Members,
         Self::Users,
         Self::LostDisk,
@@ -100,6 +103,7 @@ impl Kind {
             Self::WallClock => "wall-clock",
             Self::Transfer => "transfer",
             Self::Defragment => "defragment",
+            Self::Repair => "repair",
             Self::Members => "members",
             Self::Users => "users",
             Self::LostDisk => "lost-disk",

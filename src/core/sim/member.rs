@@ -299,6 +299,7 @@ impl Member {
             options: self.loop_options(options, unix_millis, random),
             limits: request_limits(options),
             slow_apply: Duration::from_secs(3600),
+            compresses: true,
             state,
             applier,
             log: Arc::clone(&self.disk) as Arc<dyn LogStore>,
@@ -487,9 +488,13 @@ impl Process {
             None => {
                 for wake in flusher.woken.try_iter() {
                     if let Wake::Defragment(done) = wake {
-                        let answer = flusher.defragment().map_err(text)?;
-                        let _ = done.send(answer.map_err(text));
+                        flusher.begin_defragmenting(done);
                     }
+                }
+                // Small steps, so that flushes, snapshots and crashes come between them.
+                const STEP_BYTES: usize = 4096;
+                if flusher.defragment_step(STEP_BYTES).map_err(text)? {
+                    flusher.signal.now();
                 }
                 planted::damage_history(self.bug, self.assembly.server.store()).map_err(text)?;
                 self.flushing = flusher.begin(&self.on_disk).map_err(text)?.map(|flushing| (flushing, false));

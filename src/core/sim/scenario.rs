@@ -61,10 +61,12 @@ pub enum Scenario {
     /// Permissions change while members leave, pause and fall behind (etcd issues 14571, 14648 and
     /// others). etcd's robustness tests have no users.
     Users,
+    /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders change.
+    Repairs,
 }
 
 impl Scenario {
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -86,6 +88,7 @@ impl Scenario {
         Self::LostQuorum,
         Self::Snapshots,
         Self::Users,
+        Self::Repairs,
     ];
 
     /// Returns the name on the command line.
@@ -112,6 +115,7 @@ impl Scenario {
             Self::LostQuorum => "lost-quorum",
             Self::Snapshots => "snapshots",
             Self::Users => "users",
+            Self::Repairs => "repairs",
         }
     }
 
@@ -136,6 +140,7 @@ impl Scenario {
             Self::LostQuorum => &["lost member returned"],
             Self::Snapshots => &["sender compacted and defragmented"],
             Self::Users => &["snapshot with users"],
+            Self::Repairs => &["repaired"],
         }
     }
 
@@ -148,6 +153,13 @@ impl Scenario {
             Self::Issue13766 => {
                 plan.weights = vec![(3, Kind::Crash), (1, Kind::CrashAll)];
                 plan.flush = MILLIS..200 * MILLIS;
+                plan.flush_pause = MILLIS..50 * MILLIS;
+            }
+            Self::Repairs => {
+                plan.members = plan.members.max(3);
+                plan.weights =
+                    vec![(4, Kind::Repair), (2, Kind::Partition), (1, Kind::Crash), (1, Kind::Transfer), (1, Kind::Delay)];
+                plan.fault_pause = 200 * MILLIS..3 * SECONDS;
                 plan.flush_pause = MILLIS..50 * MILLIS;
             }
             Self::Issue14370 => {

@@ -2,11 +2,12 @@
 //!
 //! 1. `tls_files` reads certificates and keys.
 //! 2. `joining` finds the cluster, if the data directory is new; `discovery` looks members up in
-//!    DNS or a discovery service.
+//!    DNS or a discovery service. `repair` replaces the data of a directory that is marked as damaged.
 //! 3. `ports` binds the addresses.
 //! 4. `opening` opens the data directory, and `running_member` starts the threads for consensus,
 //!    apply, flush and watch.
-//! 5. The member publishes its name and URLs through Raft, and then serves clients.
+//! 5. The member publishes its name and URLs through Raft, and then serves clients. `upkeep`
+//!    checks its data.
 //!
 //! To stop, it ends watches and hands leadership over, completes requests, closes the connections
 //! of the other members, and flushes the state. [`run`] does all of this.
@@ -19,8 +20,10 @@ mod memory;
 pub mod open_files;
 mod opening;
 mod ports;
+mod repair;
 mod running_member;
 mod tls_files;
+mod upkeep;
 
 use std::{num::NonZero, sync::Arc, time::Duration};
 
@@ -36,7 +39,6 @@ pub use joining::JoinError;
 pub use opening::{OpenedMember, open_member};
 
 use self::{
-    joining::NewMember,
     ports::{BoundPorts, Monitoring, ServingPorts},
     running_member::RunningMember,
     tls_files::MemberTls,
@@ -48,11 +50,11 @@ use crate::core::{
     peer::{Outbox, Transport},
     raft::LogFault,
     security::{tls::TlsError, users::AuthSetupError},
-    server::{
-        ServerHandle, agree_on_origin, check_corruption, metrics::Metrics, now, peers_of, publish, run_auto_compaction,
-        run_background_jobs,
+    server::{ServerHandle, agree_on_origin, metrics::Metrics, now, peers_of, publish, run_auto_compaction, run_background_jobs},
+    storage::{
+        backend::BackendError,
+        data_dir::{DataDirError, notes},
     },
-    storage::{backend::BackendError, data_dir::DataDirError},
     transport::{
         call_metrics,
         traces::{Traces, TracesError},
@@ -105,6 +107,17 @@ pub enum ServeError {
          data directory: move {path} away and use 'quorate member add'"
     )]
     Removed { member: u64, path: String },
+    #[error(
+        "--quota-backend-bytes={quota} is below the {in_use} bytes that are stored; keep the earlier quota, then delete keys and compact"
+    )]
+    QuotaBelowData { quota: i64, in_use: u64 },
+    /// The directory is now marked as damaged. Another start waits for the repair.
+    #[error("{0}")]
+    Damaged(String),
+    #[error(
+        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. The damage: {reason}"
+    )]
+    NotRepaired { reason: String, failure: String },
     /// A thread reported a fault.
     #[error("this member cannot continue: {0}")]
     Fault(String),
@@ -131,8 +144,10 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// See [`ServeError`]. All acknowledged writes are on disk.
-pub fn run(config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeError> {
+pub fn run(mut config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
+    // The restart for a repair has the flags of the first start. It must not remove the other members.
+    config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let clients = runtime("client", cores.max(CLIENT_WORKERS_MIN))?;
     let peers = runtime("peer", 1)?;
@@ -142,7 +157,7 @@ pub fn run(config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeEr
     };
     clients.shutdown_timeout(RUNTIME_SHUTDOWN);
     peers.shutdown_timeout(RUNTIME_SHUTDOWN);
-    ended
+    ended.map_err(|error| repair::mark_if_damaged(&config, error))
 }
 
 fn runtime(name: &str, workers: usize) -> Result<Runtime, ServeError> {
@@ -158,9 +173,10 @@ fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, pe
     // wait for the answer of another that also waits.
     let member_tls = MemberTls::new(config)?;
     let new_member = if config.has_data() {
+        let Some(()) = unless_stopped(stop, clients, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
         None
     } else {
-        let Some(found) = find_unless_stopped(config, stop, clients)? else { return Ok(()) };
+        let Some(found) = unless_stopped(stop, clients, joining::find(config))? else { return Ok(()) };
         Some(found)
     };
     let is_restart = new_member.is_none();
@@ -184,8 +200,7 @@ fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, pe
     let (opened, is_open) = watch::channel(false);
     let monitoring = Monitoring { metrics, traces, set_log_level: hooks.set_log_level };
     let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), clients, peers);
-    let checks_corruption = config.initial_corrupt_check && is_restart;
-    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), checks_corruption, opened, hooks.ready));
+    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready));
 
     clients.block_on(stop.wait());
     let ended = shut_down(member, serving, clients);
@@ -220,14 +235,17 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime
     ended
 }
 
-/// Finds the cluster of a new member. Returns `None` if `stop` is triggered first; a discovery
-/// service may take long.
-fn find_unless_stopped(config: &ServerConfig, stop: &Stop, clients: &Runtime) -> Result<Option<NewMember>, ServeError> {
+/// Runs work that may take long. Returns `None` if `stop` is triggered first.
+fn unless_stopped<T>(
+    stop: &Stop,
+    clients: &Runtime,
+    work: impl Future<Output = Result<T, ServeError>>,
+) -> Result<Option<T>, ServeError> {
     clients.block_on(async {
         tokio::select! {
             biased;
             () = stop.wait() => Ok(None),
-            found = joining::find(config) => found.map(Some),
+            done = work => done.map(Some),
         }
     })
 }
@@ -247,13 +265,12 @@ async fn update_peers(config: ServerConfig, server: ServerHandle, outbox: Arc<Ou
     }
 }
 
-/// Publishes the member, then opens the client ports. `checks_corruption` first compares its data
-/// with the other members'.
+/// Publishes the member and checks its data, then opens the client ports.
 async fn open_for_clients(
     config: ServerConfig,
     server: ServerHandle,
     outbox: Arc<Outbox>,
-    checks_corruption: bool,
+    is_restart: bool,
     opened: watch::Sender<bool>,
     ready: fn(),
 ) {
@@ -262,8 +279,8 @@ async fn open_for_clients(
     if let Err(error) = outbox.directories().set_origin(origin).await {
         return server.report_fault(format!("this member does not belong to its cluster: {error}"));
     }
-    if checks_corruption && let Err(difference) = check_corruption(&server, &*outbox).await {
-        return server.report_fault(difference.to_string());
+    if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {
+        return server.report_fault(fault);
     }
     let member_id = format!("{:x}", server.identity().member_id);
     let (name, client_urls) = (&config.name, &config.advertise_client_urls);

@@ -79,6 +79,7 @@ pub fn open_or_create(
     let (identity, seeds) = match stored {
         Some(stored) => {
             check_same_member(config, &stored, &state.members.read())?;
+            dir.upgrade_layout(&stored)?;
             (Identity { cluster_id: stored.cluster_id, member_id: stored.member_id }, Vec::new())
         }
         None => create(config, &dir, log.as_ref(), applier.applied().index, new_member)?,

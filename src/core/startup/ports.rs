@@ -7,6 +7,7 @@ use quorate_proto::{
         auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
     },
     migration::migration_server::MigrationServer,
+    storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
 };
@@ -31,6 +32,7 @@ use crate::core::{
         migration::MigrationService,
         reflection::ReflectionService,
         router::GrpcRouter,
+        storage::StorageService,
         v2::KeysApi,
         watch::{WatchOptions, WatchService},
     },
@@ -199,6 +201,7 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
             .max_decoding_message_size(bytes_max),
         auth: AuthServer::new(AuthService::new(server.clone())).max_decoding_message_size(bytes_max),
         maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone())).max_decoding_message_size(bytes_max),
+        storage: StorageServer::new(StorageService::new(server.clone())).max_decoding_message_size(bytes_max),
         migration: MigrationServer::new(MigrationService::new(server)).max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
         reflection: ReflectionService::new(),

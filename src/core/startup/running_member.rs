@@ -1,6 +1,7 @@
 //! A running member without its ports: data directory, threads, and connections to other members.
 
 use std::{
+    path::Path,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
@@ -20,6 +21,7 @@ use super::{
     memory::client_memory_bytes,
     opening::{OpenedMember, open_or_create},
     tls_files::MemberTls,
+    upkeep::check_quota,
 };
 use crate::core::{
     clock::Clock,
@@ -30,13 +32,15 @@ use crate::core::{
     security::users::Authenticator,
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
-        RequestLimits, ServerHandle, Stop, first_proposal_id,
+        RequestLimits, ServerHandle, Stop,
+        corruption::spawn_scrubber,
+        first_proposal_id,
         metrics::Metrics,
         node_loop::{LoopOptions, group_writer},
         peers_of, unix_millis,
         watch_loop::WatchHandle,
     },
-    storage::{data_dir::DataDir, wal::FileSizes},
+    storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes},
 };
 
 /// Bytes of recent log entries that are kept in memory for followers.
@@ -129,7 +133,7 @@ impl RunningMember {
         let new_member =
             || new_member.ok_or_else(|| ServeError::IdentityGone { data_dir: config.data_dir.display().to_string() });
         let OpenedMember { dir, backend, state, applier, log, identity, seeds } =
-            open_or_create(config, FileSizes::default(), new_member)?;
+            open_or_create(config, log_files(config), new_member)?;
         let log: Arc<dyn LogStore> = Arc::new(MeasuredLog::new(log, Arc::clone(metrics)));
         // The other members may still need this one; see `RemovalConfirmations`.
         let was_removed = state
@@ -146,13 +150,16 @@ impl RunningMember {
         let faults = Faults { first: Arc::default(), stop: stop.clone() };
         let transport = Arc::new(LateOutbox::default());
         let request_timeout = REQUEST_TIMEOUT_BASE + config.election_timeout * 2;
+        let limits = request_limits(config, request_timeout);
+        check_quota(config, limits.quota_bytes, &backend)?;
         let assembly = Assembly::new(Parts {
             identity,
             options: loop_options(config, identity, request_timeout),
-            limits: request_limits(config, request_timeout),
+            limits,
+            compresses: config.compression,
             slow_apply: config.warning_apply_duration,
             start_writer: group_writer(Arc::clone(&log)),
-            log,
+            log: Arc::clone(&log),
             state: state.clone(),
             applier,
             files: Arc::clone(&dir) as _,
@@ -181,6 +188,9 @@ impl RunningMember {
         let raft = raft.spawn(server.node().clone(), faults.reporter()).map_err(ServeError::Runtime)?;
         watch_loop.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         hash_jobs.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
+        if let Some(interval) = config.hash_check_interval {
+            spawn_scrubber(server.clone(), &log, interval / 4).map_err(ServeError::Runtime)?;
+        }
         let (of_apply, of_flush) = (faults.reporter(), faults.reporter());
         let apply = thread("apply", move || apply.run().unwrap_or_else(of_apply))?;
         let flusher = thread("flush", move || flusher.run().unwrap_or_else(of_flush))?;
@@ -265,6 +275,12 @@ fn stop_when_removed(config: &ServerConfig, stop: Stop, has_left: Arc<AtomicBool
         }
         stop.stop();
     })
+}
+
+fn log_files(config: &ServerConfig) -> FileSizes {
+    // The directory may not exist yet.
+    let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));
+    path.ancestors().find_map(DiskSpace::of).map_or_else(FileSizes::default, FileSizes::for_disk)
 }
 
 fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, ServeError> {

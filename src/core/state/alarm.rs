@@ -1,6 +1,8 @@
-//! Alarms that members have raised. They are replicated, and remain until an operator disarms them.
+//! Alarms that members have raised. They are replicated, and remain until they are disarmed.
 
 use std::collections::BTreeSet;
+
+use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 
 use crate::core::storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
@@ -8,14 +10,36 @@ use crate::core::storage::backend::{BackendError, DurableRead, Generation, Resul
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlarmKind {
     NoSpace = 1,
+    /// The data of the members differs, and the right copy is unknown. All writes are refused.
     Corrupt = 2,
+    /// The data of this member is damaged. It is excluded, and the others continue. Clients see a
+    /// CORRUPT alarm.
+    Damaged = 3,
+    /// A damaged member may replace its data. Clients do not see this one.
+    RepairRequested = 4,
 }
 
 impl AlarmKind {
-    fn from_number(number: u32) -> Option<Self> {
+    /// The type that clients see.
+    pub fn public_type(self) -> Option<AlarmType> {
+        match self {
+            Self::NoSpace => Some(AlarmType::Nospace),
+            Self::Corrupt | Self::Damaged => Some(AlarmType::Corrupt),
+            Self::RepairRequested => None,
+        }
+    }
+
+    /// Returns the command that raises or disarms it. Earlier builds ignore kinds that they do not know.
+    pub fn request(self, action: AlarmAction, member_id: u64) -> AlarmRequest {
+        AlarmRequest { action: action.into(), member_id, alarm: self as i32 }
+    }
+
+    pub fn from_number(number: u32) -> Option<Self> {
         match number {
             1 => Some(Self::NoSpace),
             2 => Some(Self::Corrupt),
+            3 => Some(Self::Damaged),
+            4 => Some(Self::RepairRequested),
             _ => None,
         }
     }
@@ -44,6 +68,9 @@ impl Alarms {
 
     /// Raises an alarm; raising it again changes nothing.
     pub fn raise(&mut self, kind: AlarmKind, member: u64, out: &Generation) {
+        if kind == AlarmKind::RepairRequested {
+            self.raise(AlarmKind::Damaged, member, out);
+        }
         if self.raised.insert((kind, member)) {
             out.put_small(Table::Alarm, &row_key(kind, member), &[]);
         }
@@ -55,7 +82,21 @@ impl Alarms {
         if was {
             out.delete_small(Table::Alarm, &row_key(kind, member));
         }
-        was
+        match kind {
+            AlarmKind::Corrupt => was | self.disarm(AlarmKind::Damaged, member, out),
+            AlarmKind::Damaged => was | self.disarm(AlarmKind::RepairRequested, member, out),
+            AlarmKind::NoSpace | AlarmKind::RepairRequested => was,
+        }
+    }
+
+    /// Whether this member has this alarm.
+    pub fn has(&self, kind: AlarmKind, member: u64) -> bool {
+        self.raised.contains(&(kind, member))
+    }
+
+    /// The alarms as clients see them.
+    pub fn public(&self) -> impl Iterator<Item = (AlarmType, u64)> {
+        self.iter().filter_map(|(kind, member)| Some((kind.public_type()?, member)))
     }
 
     /// Whether any member has raised this alarm.

@@ -33,6 +33,11 @@ pub enum Refusal {
     Receiving,
     #[error(transparent)]
     Migration(#[from] MigrationRefusal),
+    #[error(transparent)]
+    Quota(#[from] QuotaRefusal),
+    /// Too few undamaged voters would be left for a quorum.
+    #[error("too many damaged members")]
+    TooManyDamaged,
     /// There is no member with this id, or it was removed.
     #[error("member not found")]
     MemberNotFound,
@@ -52,6 +57,23 @@ pub enum Refusal {
     /// Refused because of users, roles or permissions.
     #[error(transparent)]
     Auth(#[from] AuthRefusal),
+}
+
+/// Why a write or a setting was refused because of the quota of a prefix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum QuotaRefusal {
+    #[error("too many keys for the quota")]
+    TooManyKeys,
+    #[error("too many bytes for the quota")]
+    TooManyBytes,
+    #[error("the quota is below the usage")]
+    BelowUsage,
+    #[error("no key has the prefix")]
+    UnknownPrefix,
+    #[error("the prefix has no quota")]
+    NotFound,
+    #[error("too many quotas, or an empty or long prefix")]
+    Invalid,
 }
 
 /// Why a step of a live migration was refused.

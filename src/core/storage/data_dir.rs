@@ -7,10 +7,13 @@
 //! state/CURRENT name of the current state file; replaced atomically by renaming
 //! state/*.mdb   state files; those that are not named in CURRENT are removed on start
 //! log/          the Raft log, unless `--wal-dir` is set
+//! last-run      peers and quota of the last run, as JSON
+//! damaged       exists from the detection of damage until the repair; contains the reason
 //! unfinished    exists while a recovery or restore fills the directory; a server refuses it until there is an identity
 //! ```
 
 mod directories;
+pub mod notes;
 pub mod unchanged;
 
 use std::{
@@ -25,10 +28,14 @@ use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
-use super::backend::{BackendError, Lmdb};
+use super::{
+    backend::{BackendError, Lmdb},
+    disk_space::DiskSpace,
+};
 
 /// Version of the directory layout that this program writes.
-const LAYOUT: u32 = 1;
+/// Since 2, records may be compressed.
+const LAYOUT: u32 = 2;
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +65,10 @@ pub enum DataDirError {
          with the same --data-dir, or remove the directory"
     )]
     Unfinished { path: String },
+    #[error(
+        "data directory {path} is marked as damaged; if no other copy is left, remove its file `damaged`. The damage: {reason}"
+    )]
+    MarkedDamaged { path: String, reason: String },
     #[error("{path} is not empty; choose an empty or new directory")]
     NotEmpty { path: String },
     #[error(transparent)]
@@ -202,6 +213,16 @@ impl DataDir {
         replace_file(&self.root, "identity", &bytes)
     }
 
+    /// Raises the layout of a used directory, so that earlier builds refuse it.
+    pub fn upgrade_layout(&self, stored: &StoredIdentity) -> Result<(), DataDirError> {
+        if stored.layout < LAYOUT { self.set_identity(stored.cluster_id, stored.member_id, &stored.name) } else { Ok(()) }
+    }
+
+    /// The space of the disk that holds the state.
+    pub fn disk_space(&self) -> Option<DiskSpace> {
+        DiskSpace::of(&self.state())
+    }
+
     /// Marks the directory as being filled, and removes the files of an interrupted earlier
     /// attempt. Until an identity is written, no server uses the directory.
     ///
@@ -320,6 +341,12 @@ impl DataDir {
                 tracing::warn!(path = %path.display(), %error, "a left-over file was not removed");
             }
         }
+    }
+
+    /// Removes the files of interrupted copies, without opening the state.
+    pub fn remove_unused_states(&self) -> Result<(), DataDirError> {
+        let current = self.state().join("CURRENT");
+        self.remove_unused_files(fs::read_to_string(&current).map_err(io_error(&current))?.trim())
     }
 
     fn remove_unused_files(&self, current: &str) -> Result<(), DataDirError> {

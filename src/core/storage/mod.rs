@@ -9,5 +9,6 @@
 pub mod backend;
 pub mod bbolt;
 pub mod data_dir;
+pub mod disk_space;
 pub mod etcd_log;
 pub mod wal;

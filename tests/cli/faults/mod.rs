@@ -26,7 +26,7 @@
 mod changes;
 mod client;
 pub mod context;
-mod disk;
+pub mod disk;
 mod failover;
 mod mutations;
 pub mod nemesis;

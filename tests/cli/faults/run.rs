@@ -66,7 +66,8 @@ pub struct RunConfig {
 fn flags() -> Vec<&'static str> {
     let mut flags = vec!["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
     if !ServerCommand::is_reference_server() {
-        flags.push("--snapshot-catchup-entries=100");
+        // No fault may cause a false alarm of corruption.
+        flags.extend(["--snapshot-catchup-entries=100", "--compact-hash-check-time=1s"]);
     }
     flags
 }

@@ -12,8 +12,8 @@ use crate::common::{Cluster, free_ports, put, wait_for};
 
 const CHECK: &str = "--feature-gates=InitialCorruptCheck=true";
 
-/// Changes one byte of a stored value.
-fn corrupt_value(data_dir: &Path, value: &[u8]) {
+/// Changes one byte of a stored value, with a valid checksum.
+pub fn corrupt_value(data_dir: &Path, value: &[u8]) {
     let dir = DataDir::open(data_dir, None).unwrap();
     let state = dir.open_state().unwrap();
     let (key, mut record) = {

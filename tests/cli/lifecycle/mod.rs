@@ -4,7 +4,7 @@
 //! [`Probes`] send requests of every kind from before the port is open until the process has
 //! exited. Each response must be correct, or an error that clients retry.
 
-mod corruption;
+pub mod corruption;
 mod flags;
 mod probes;
 

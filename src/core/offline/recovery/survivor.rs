@@ -18,7 +18,7 @@ use crate::core::{
     state::apply::read_applied,
     storage::{
         backend::{Backend, Durable, Lmdb},
-        data_dir::{DataDirError, StoredIdentity, unchanged::ReadOnlyDir},
+        data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
         wal::EngineLog,
     },
 };
@@ -60,6 +60,9 @@ impl Survivor {
     /// If it cannot be opened or is damaged.
     pub fn open(place: &DataPaths) -> Result<Self, RecoveryError> {
         let dir = ReadOnlyDir::open(&place.data_dir, place.wal_dir.as_deref())?;
+        if let Some(reason) = notes::damage(&place.data_dir)? {
+            return Err(DataDirError::MarkedDamaged { path: place.data_dir.display().to_string(), reason }.into());
+        }
         let state = dir.open_state()?;
         let applied = read_applied(state.read()?.as_ref())?;
         let scratch = tempfile::Builder::new().prefix("quorate-recover-").tempdir();

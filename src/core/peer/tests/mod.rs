@@ -137,8 +137,12 @@ impl Inbound for Recorder {
         Box::pin(async move { Ok(wire::LeaseTimeToLiveReply { ttl_secs: id, granted_ttl_secs: 60, keys }) })
     }
 
-    fn hash_kv(&self, revision: i64) -> LeaderFuture<wire::HashReply> {
-        Box::pin(async move { Ok(wire::HashReply { hash: 7, compact_revision: revision }) })
+    fn repair_step(&self, _: u64, _: super::RepairStep) -> LeaderFuture<bool> {
+        Box::pin(async { Ok(false) })
+    }
+
+    fn hash(&self, _: super::HashScope) -> LeaderFuture<wire::HashReply> {
+        Box::pin(async move { Ok(wire::HashReply::default()) })
     }
 
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {

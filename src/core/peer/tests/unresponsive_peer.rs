@@ -89,6 +89,24 @@ impl Peer for UnresponsivePeer {
         Err(Status::unimplemented("deaf"))
     }
 
+    type FetchSnapshotStream = tokio_stream::Pending<Result<wire::SnapshotChunk, Status>>;
+
+    async fn fetch_snapshot(&self, _: Request<wire::Introduction>) -> Result<Response<Self::FetchSnapshotStream>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
+    async fn report_damage(&self, _: Request<wire::DamageReport>) -> Result<Response<wire::DamageReply>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
+    async fn hash_changes(&self, _: Request<wire::ChangesQuery>) -> Result<Response<wire::HashReply>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
+    async fn hash_compaction(&self, _: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
     async fn hash_kv(&self, _: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
         Err(Status::unimplemented("deaf"))
     }

@@ -8,8 +8,10 @@ use quorate_proto::{
 use serde::Serialize;
 
 use crate::core::state::{
+    alarm::AlarmKind,
     apply::{Command, OpReply, Reply, TxnReply},
     auth::AuthCommand,
+    quota::QuotaChange,
     tree::{TreeReply, TreeWrite, path},
 };
 
@@ -98,6 +100,9 @@ impl Change {
             Command::LeaseGrant(grant) => Self::of("lease grant", lease(grant.id)),
             Command::LeaseRevoke(revoke) => Self::of("lease revoke", lease(revoke.id)),
             Command::Alarm(alarm) if alarm.action() == AlarmAction::Get => return None,
+            Command::Alarm(alarm) if alarm.alarm == AlarmKind::RepairRequested as i32 => {
+                Self::of("member repair", format!("{:x}", alarm.member_id))
+            }
             Command::Alarm(alarm) => Self::of("alarm", format!("{:x}", alarm.member_id)).detail(format!(
                 "{} {}",
                 alarm.action().as_str_name(),
@@ -106,6 +111,10 @@ impl Change {
             Command::MemberUpdate(update) => {
                 Self::of("member update", format!("{:x}", update.id)).detail(update.peer_ur_ls.join(","))
             }
+            Command::Quota(QuotaChange { quota, .. }) => Self::of("quota", quota.prefix.escape_ascii().to_string())
+                .detail(format!("keys {}, bytes {}", quota.keys_max, quota.bytes_max)),
+            Command::Downgrade(request) if request.enabled => Self::of("downgrade enable", request.ver.clone()),
+            Command::Downgrade(_) => Self::plain("downgrade cancel"),
             Command::Auth(change) => Self::of_auth(change)?,
             Command::Migration(step) => match step.action {
                 Some(Action::Begin(Begin { source, .. })) => Self::of("migration begin", format!("{source:x}")),

@@ -2,7 +2,8 @@
 //! Threads are used only where a thread is under test.
 
 use std::{
-    path::Path,
+    io,
+    path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
 };
 
@@ -19,7 +20,7 @@ use crate::core::{
         mvcc::{MvccStore, View, hash_state},
     },
     storage::{
-        backend::{Batch, Durable, DurableRead, Lmdb, Table},
+        backend::{BackendError, Batch, Durable, DurableRead, Lmdb, Table},
         data_dir::DataDir,
     },
     watch::History,
@@ -27,19 +28,18 @@ use crate::core::{
 
 type Hook = Mutex<Option<Box<dyn FnOnce() + Send>>>;
 
-/// A disk that runs a hook before a read, in the middle of a commit, or after a copy.
+/// A disk that runs a hook before a read or in the middle of a commit.
 struct Hooked {
-    disk: Arc<dyn Durable>,
+    disk: Arc<Lmdb>,
     full: AtomicBool,
     before_read: Hook,
     in_commit: Hook,
-    in_copy: Hook,
 }
 
 impl Hooked {
-    fn new(disk: Arc<dyn Durable>) -> Arc<Self> {
-        let (before_read, in_commit, in_copy) = Default::default();
-        Arc::new(Self { disk, full: AtomicBool::new(false), before_read, in_commit, in_copy })
+    fn new(disk: Arc<Lmdb>) -> Arc<Self> {
+        let (before_read, in_commit) = Default::default();
+        Arc::new(Self { disk, full: AtomicBool::new(false), before_read, in_commit })
     }
 
     fn check_space(&self) -> Result<()> {
@@ -75,13 +75,6 @@ impl Durable for Hooked {
     fn grown_under_snapshot(&self) -> u64 {
         self.disk.grown_under_snapshot()
     }
-
-    fn copy_compacted(&self, target: &Path) -> Result<()> {
-        self.check_space()?;
-        self.disk.copy_compacted(target)?;
-        call(&self.in_copy);
-        Ok(())
-    }
 }
 
 struct World {
@@ -92,6 +85,13 @@ struct World {
     state: SharedState,
     applier: Arc<Mutex<Applier>>,
     sweep: Arc<SweepProgress>,
+}
+
+fn defragment(flusher: &Flusher) -> std::result::Result<(), String> {
+    let (reply, mut result) = oneshot::channel();
+    flusher.begin_defragmenting(reply);
+    while flusher.defragment_step(DEFRAGMENT_STEP_BYTES).unwrap() {}
+    result.try_recv().unwrap()
 }
 
 fn entry(index: u64, command: Command) -> Committed {
@@ -131,6 +131,8 @@ impl World {
             sweep: Arc::clone(&self.sweep),
             files: Arc::clone(&self.dir) as _,
             clock: Clock::System,
+            compressor: None,
+            defragmenting: Mutex::default(),
             metrics: Arc::new(Metrics::new(&[], false)),
         };
         (flusher, signal)
@@ -233,7 +235,7 @@ fn defragmenting_keeps_all_keys() {
     let mut on_disk = flusher.on_disk().unwrap();
     flusher.flush(&mut on_disk).unwrap();
     world.apply([put(200, "200")]);
-    flusher.defragment().unwrap().unwrap();
+    defragment(&flusher).unwrap();
     world.apply([put(201, "201")]);
     flusher.flush(&mut on_disk).unwrap();
     assert_eq!(world.keys().len(), 201);
@@ -241,16 +243,38 @@ fn defragmenting_keeps_all_keys() {
     assert_eq!(world.keys_after_restart().len(), 201);
 }
 
+/// A directory in which new files cannot be written.
+struct FullDirectory(Arc<DataDir>);
+
+impl BackendFiles for FullDirectory {
+    fn new_path(&self) -> PathBuf {
+        self.0.new_path()
+    }
+
+    fn open(&self, path: &Path) -> Result<Arc<dyn Durable>> {
+        let file = Hooked::new(Arc::new(Lmdb::open(path)?));
+        file.full.store(true, Ordering::SeqCst);
+        Ok(file)
+    }
+
+    fn install(&self, path: &Path) -> std::result::Result<(), String> {
+        self.0.install(path)
+    }
+
+    fn remove(&self, path: &Path) {
+        self.0.remove(path);
+    }
+}
+
 #[test]
 fn defragmenting_without_disk_space_changes_nothing() {
     let world = World::new();
     world.apply([put(1, "a")]);
-    let (flusher, _) = world.flusher();
+    let (mut flusher, _) = world.flusher();
     flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
     let files = world.files();
-    world.hooked.full.store(true, Ordering::SeqCst);
-    flusher.defragment().unwrap().unwrap_err();
-    world.hooked.full.store(false, Ordering::SeqCst);
+    flusher.files = Arc::new(FullDirectory(Arc::clone(&world.dir)));
+    defragment(&flusher).unwrap_err();
     assert_eq!(world.files(), files);
     world.apply([put(2, "b")]);
     flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
@@ -268,12 +292,12 @@ fn snapshot_installed_during_defragmentation_is_kept() {
     let mut on_disk = flusher.on_disk().unwrap();
     flusher.flush(&mut on_disk).unwrap();
     let in_copy = Arc::clone(&world);
-    *world.hooked.in_copy.lock() = Some(Box::new(move || in_copy.install([put(1, "old"), put(2, "new")])));
-    flusher.defragment().unwrap().unwrap();
+    *world.hooked.before_read.lock() = Some(Box::new(move || in_copy.install([put(1, "old"), put(2, "new")])));
+    defragment(&flusher).unwrap();
     assert_eq!(world.keys(), ["new", "old"]);
     world.apply([put(3, "newer")]);
     flusher.flush(&mut on_disk).unwrap();
-    flusher.defragment().unwrap().unwrap();
+    defragment(&flusher).unwrap();
     drop(flusher);
     let world = Arc::into_inner(world).unwrap();
     assert_eq!(world.keys_after_restart(), ["new", "newer", "old"]);

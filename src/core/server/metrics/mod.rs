@@ -128,6 +128,9 @@ metrics! {
     slow_apply: IntCounter("etcd_server_slow_apply_total"), "Requests that took too long to apply";
     snapshot_apply_in_progress: IntGauge("etcd_server_snapshot_apply_in_progress_total"), "Whether a received snapshot is being installed, 1 or 0";
     quota_backend_bytes: IntGauge("etcd_server_quota_backend_bytes"), "Quota in force, in bytes";
+    quota_used: IntGauge("quorate_quota_used_percent"), "Part of the quota that is in use";
+    disk_usable: IntGauge("quorate_disk_usable_bytes"), "Bytes that new data may take on the disk";
+    scrub_passes: IntCounter("quorate_scrub_passes_total"), "Complete checks of all checksums in the state and the raft log";
     apply_duration: HistogramVec("etcd_server_apply_duration_seconds", ["version", "op", "success"], exp(0.0001, 2.0, 20)), "Time to apply a request";
     range_duration: HistogramVec("etcd_server_range_duration_seconds", ["success"], exp(0.0001, 2.0, 20)), "Time to execute a range";
     request_duration: HistogramVec("etcd_server_request_duration_seconds", ["type", "success"], exp(0.001, 2.0, 14)), "Time to answer a request";
@@ -242,6 +245,7 @@ impl Metrics {
     /// Reports which of etcd's feature gates are in effect.
     pub fn set_features(&self, config: &ServerConfig) {
         for (name, is_on) in [
+            ("CompactHashCheck", config.hash_check_interval.is_some()),
             ("InitialCorruptCheck", config.initial_corrupt_check),
             ("LeaseCheckpoint", config.lease_checkpoint),
             ("LeaseCheckpointPersist", config.lease_checkpoint),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::{Cluster, Event, Phase};
+use super::{Cluster, Event, Phase, repairs::PendingRepair};
 use crate::core::{
     server::{Wake, node_handle::NodeStatus},
     sim::{
@@ -17,6 +17,7 @@ use crate::core::{
 pub(super) enum FaultEvent {
     Next,
     Restart(usize),
+    Repair(PendingRepair),
     /// All links work again.
     NetworkRepaired,
     DiskRecovered(usize),
@@ -43,6 +44,7 @@ impl Cluster {
             }
             FaultEvent::Next => {}
             FaultEvent::Restart(at) => self.start(at),
+            FaultEvent::Repair(repair) => self.continue_repair(repair),
             FaultEvent::NetworkRepaired => self.repair_network(),
             FaultEvent::DiskRecovered(at) => self.disk_slowdown[at] = 1,
             FaultEvent::CheckLeader { isolated } => self.check_leader(isolated),
@@ -149,6 +151,7 @@ impl Cluster {
             Kind::WallClock => self.set_wall_clock(at),
             Kind::Transfer => self.transfer_leadership(at),
             Kind::Defragment => self.defragment(at),
+            Kind::Repair => self.begin_repair(at),
             Kind::Members | Kind::Users | Kind::LostDisk => {
                 unreachable!("operators and administrators do these, which have no weight among the others")
             }

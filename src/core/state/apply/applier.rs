@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
-        AlarmRequest, AlarmType, CompactionRequest, LeaseGrantRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
+        AlarmRequest, CompactionRequest, LeaseGrantRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
         request_op::Request,
     },
     peer,
@@ -15,7 +15,7 @@ use super::{
     super::{
         alarm::AlarmKind,
         auth::{AuthCommand, Author},
-        membership::{Member, MemberChange, Operation},
+        membership::{Member, MemberChange, Operation, quorum},
         mvcc::{RevisionChanges, WriteTxn, WriterDisk},
         refusal::Refusal,
         tree::TreeWrite,
@@ -155,6 +155,9 @@ impl Applier {
                     );
                     assert!(done.outcome.is_ok() || added == 0, "a refused command changes no key");
                 }
+                if let Some(changes) = &done.changes {
+                    self.state.quotas.write().record(&self.state.store, changes)?;
+                }
                 done.id = proposal.id;
                 done.operation = Some(proposal.command.name());
                 done
@@ -182,6 +185,9 @@ impl Applier {
                 let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
                 let mut lessor = self.state.lessor.write();
                 if let Err(refusal) = kv::check_put(&txn, &lessor, request)? {
+                    return Ok(Applied::refused(refusal));
+                }
+                if let Err(refusal) = self.state.check_quotas(|| kv::planned_write(request).into_iter().collect())? {
                     return Ok(Applied::refused(refusal));
                 }
                 let reply = kv::put(&mut txn, &mut lessor, request, reads)?;
@@ -212,6 +218,14 @@ impl Applier {
             Command::ClusterVersion(request) => {
                 self.state.members.write().set_cluster_version(request.ver.clone(), &self.state.generation());
                 Ok(Applied::done(Reply::Done, vec![Effect::ClusterVersion { version: request.ver.clone() }]))
+            }
+            Command::Downgrade(request) => {
+                self.state.members.write().set_downgrade(request.enabled.then(|| request.ver.clone()), &self.state.generation());
+                Ok(Applied::nothing())
+            }
+            Command::Quota(change) => {
+                let changed = self.state.quotas.write().change(change.clone(), &self.state.store)?;
+                Ok(changed.map_or_else(Applied::refused, |()| Applied::nothing()))
             }
             Command::ClusterOrigin(origin) => {
                 self.state.members.write().set_origin(origin.id, &self.state.generation());
@@ -279,6 +293,7 @@ impl Applier {
             | Command::Compact(_)
             | Command::LeaseGrant(_)
             | Command::LeaseRevoke(_)
+            | Command::Quota(_)
             | Command::LeaseExpire(_) => true,
             _ => false,
         };
@@ -307,6 +322,9 @@ impl Applier {
             Ok(checked) => checked,
             Err(refusal) => return Ok(Applied::refused(refusal)),
         };
+        if let Err(refusal) = self.state.check_quotas(|| checked.planned_writes(request))? {
+            return Ok(Applied::refused(refusal));
+        }
         let reply = txn::run_txn(&mut txn, &mut lessor, request, &checked, reads)?;
         Ok(Applied::op(OpReply::Txn(reply), reads, txn.end()))
     }
@@ -318,7 +336,10 @@ impl Applier {
         };
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
-        let reply = Reply::Tree(Box::new(tree::write(&mut txn, &mut lessor, write, scope, reads)?));
+        let reply = match tree::write(&self.state, &mut txn, &mut lessor, write, scope, reads)? {
+            Ok(reply) => Reply::Tree(Box::new(reply)),
+            Err(refusal) => return Ok(Applied::refused(refusal)),
+        };
         Ok(Applied { read_bytes: reads.bytes(), changes: txn.end(), ..Applied::done(reply, Vec::new()) })
     }
 
@@ -362,17 +383,19 @@ impl Applier {
     }
 
     fn alarm(&self, request: &AlarmRequest) -> Applied {
-        let kind = match request.alarm() {
-            AlarmType::None => None,
-            AlarmType::Nospace => Some(AlarmKind::NoSpace),
-            AlarmType::Corrupt => Some(AlarmKind::Corrupt),
-        };
+        let kind = AlarmKind::from_number(request.alarm.cast_unsigned());
+        let may_exclude = self.may_exclude(request.member_id);
         let mut alarms = self.state.alarms.write();
         let generation = self.state.generation();
         let member = request.member_id;
         let mut effects = Vec::new();
         let raised = match (request.action(), kind) {
-            (AlarmAction::Get, kind) => alarms.iter().filter(|(raised, _)| kind.is_none_or(|kind| kind == *raised)).collect(),
+            (AlarmAction::Get, kind) => {
+                alarms.iter().filter(|(raised, _)| kind.is_none_or(|kind| kind.public_type() == raised.public_type())).collect()
+            }
+            (AlarmAction::Activate, Some(AlarmKind::Damaged | AlarmKind::RepairRequested)) if !may_exclude => {
+                return Applied::refused(Refusal::TooManyDamaged);
+            }
             (AlarmAction::Activate, Some(kind)) => {
                 alarms.raise(kind, member, &generation);
                 effects.push(Effect::AlarmRaised { kind, member });
@@ -388,6 +411,13 @@ impl Applier {
             (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
         };
         Applied::done(Reply::Alarms { revision: self.state.store.current_revision(), raised }, effects)
+    }
+
+    /// Whether the undamaged voters are a quorum without this member.
+    fn may_exclude(&self, member: u64) -> bool {
+        let (configuration, alarms) = (&self.applied.configuration, self.state.alarms.read());
+        let others = configuration.voters.iter().filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
+        configuration.has(member) && others.count() >= quorum(configuration.voters.len())
     }
 
     /// Changes the peer URLs of a member.
@@ -434,6 +464,7 @@ impl Applier {
             }
             Operation::Remove => {
                 members.remove(id, &generation);
+                self.state.alarms.write().disarm(AlarmKind::Damaged, id, &generation);
                 (MembershipChange::Remove(id), Effect::MemberRemoved { member: id })
             }
         };

@@ -17,12 +17,13 @@ use quorate_proto::{
         AlarmRequest, CompactionRequest, DeleteRangeRequest, LeaseCheckpointRequest, LeaseGrantRequest, LeaseRevokeRequest,
         MemberUpdateRequest, PutRequest, RequestHeader, TxnRequest,
     },
-    membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest},
+    membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest},
     migration::Step,
 };
 
 use super::super::{
     auth::{AuthCommand, Author},
+    quota::QuotaChange,
     tree::TreeWrite,
 };
 
@@ -59,6 +60,8 @@ pub enum Command {
     Migration(Step),
     /// A write of the HTTP keys API.
     Tree(Box<TreeWrite>),
+    Quota(QuotaChange),
+    Downgrade(DowngradeInfoSetRequest),
 }
 
 /// Expires a lease, on behalf of the leader of `term`. An entry in another term has no effect: a
@@ -100,6 +103,8 @@ impl Command {
             Self::Migration(_) => "Migration",
             Self::Auth(_) => "Auth",
             Self::Tree(_) => "V2",
+            Self::Quota(_) => "QuotaSet",
+            Self::Downgrade(_) => "DowngradeInfoSet",
         }
     }
 
@@ -120,6 +125,8 @@ impl Command {
             Self::ClusterOrigin(_) => 20_005,
             Self::Migration(_) => 20_006,
             Self::Tree(_) => 20_007,
+            Self::Quota(_) => 20_008,
+            Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
         }
     }
@@ -142,6 +149,8 @@ impl Command {
             Self::ClusterOrigin(m) => Message::encoded_len(m),
             Self::Migration(m) => Message::encoded_len(m),
             Self::Tree(m) => Message::encoded_len(m),
+            Self::Quota(m) => Message::encoded_len(m),
+            Self::Downgrade(m) => Message::encoded_len(m),
             Self::Auth(command) => auth_body(command).encoded_len(),
         }
     }
@@ -163,6 +172,8 @@ impl Command {
             Self::ClusterOrigin(m) => m.encode_raw(out),
             Self::Migration(m) => m.encode_raw(out),
             Self::Tree(m) => m.encode_raw(out),
+            Self::Quota(m) => m.encode_raw(out),
+            Self::Downgrade(m) => m.encode_raw(out),
             Self::Auth(command) => auth_body(command).encode_to(out),
         }
     }
@@ -184,6 +195,8 @@ impl Command {
             20_005 => Self::ClusterOrigin(ClusterOrigin::decode(body)?),
             20_006 => Self::Migration(Step::decode(body)?),
             20_007 => Self::Tree(Message::decode(body)?),
+            20_008 => Self::Quota(Message::decode(body)?),
+            1302 => Self::Downgrade(Message::decode(body)?),
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
     }

@@ -1,5 +1,6 @@
 //! Put, delete and range inside a write transaction.
 
+use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest,
     range_request::{SortOrder, SortTarget},
@@ -52,6 +53,11 @@ pub fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Resul
         return Ok(Err(Refusal::KeyNotFound));
     }
     Ok(Ok(()))
+}
+
+/// Returns the key of a put with its new size, unless it keeps its value.
+pub fn planned_write(put: &PutRequest) -> Option<(Bytes, Option<usize>)> {
+    (!put.ignore_value).then(|| (put.key.clone(), Some(put.value.len())))
 }
 
 /// Puts a key. [`check_put`] must have succeeded.

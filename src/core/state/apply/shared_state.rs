@@ -11,6 +11,7 @@ use super::{
         lease::Lessor,
         membership::Membership,
         mvcc::MvccStore,
+        quota::{PlannedWrites, Quotas},
         refusal::Refusal,
     },
     command::Command,
@@ -25,6 +26,7 @@ pub struct SharedState {
     pub lessor: Arc<RwLock<Lessor>>,
     pub members: Arc<RwLock<Membership>>,
     pub alarms: Arc<RwLock<Alarms>>,
+    pub quotas: Arc<RwLock<Quotas>>,
     pub auth: Arc<SharedAuth>,
     pub migration: Arc<RwLock<Migration>>,
 }
@@ -46,7 +48,7 @@ impl SharedState {
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &self.lessor.read())?,
             Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &self.lessor.read())?,
-            Command::Migration(_) => auth.check_root(author)?,
+            Command::Migration(_) | Command::Quota(_) => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
         }
@@ -66,6 +68,11 @@ impl SharedState {
         }
     }
 
+    /// Checks that writes fit into the quotas of prefixes.
+    pub(super) fn check_quotas(&self, plan: impl FnOnce() -> PlannedWrites) -> Result<Result<(), Refusal>, BackendError> {
+        self.quotas.read().check(&self.store, plan)
+    }
+
     /// Loads the state from the backend.
     ///
     /// # Errors
@@ -76,6 +83,7 @@ impl SharedState {
             lessor: Arc::new(RwLock::new(Lessor::load(disk.as_ref())?)),
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
             alarms: Arc::new(RwLock::new(Alarms::load(disk.as_ref())?)),
+            quotas: Arc::new(RwLock::new(Quotas::load(disk.as_ref())?)),
             auth: Arc::new(SharedAuth::new(AuthStore::load(disk.as_ref())?)),
             migration: Arc::new(RwLock::new(Migration::load(disk.as_ref())?)),
             store: Arc::new(MvccStore::open(backend)?),
@@ -91,6 +99,7 @@ impl SharedState {
         let lessor = Lessor::load(disk.as_ref())?;
         let members = Membership::load(disk.as_ref())?;
         let alarms = Alarms::load(disk.as_ref())?;
+        let quotas = Quotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
         let migration = Migration::load(disk.as_ref())?;
         // Users are replaced before keys. A read that was permitted by the old users and finds the
@@ -100,6 +109,7 @@ impl SharedState {
         *self.lessor.write() = lessor;
         *self.members.write() = members;
         *self.alarms.write() = alarms;
+        *self.quotas.write() = quotas;
         *self.migration.write() = migration;
         Ok(())
     }

@@ -7,31 +7,45 @@ use super::{
     super::{
         lease::Lessor,
         mvcc::WriteTxn,
+        refusal::Refusal,
         tree::{Event, KeyChange, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path, plan},
     },
     kv,
     reads::Reads,
+    shared_state::SharedState,
 };
 use crate::core::storage::backend::BackendError;
 
 /// Plans a write and changes the keys. A refused write changes nothing.
 pub fn write(
+    state: &SharedState,
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,
     write: &TreeWrite,
     scope: Scope,
     reads: &mut Reads,
-) -> Result<TreeReply, BackendError> {
+) -> Result<Result<TreeReply, Refusal>, BackendError> {
     let planned = plan(Reader { view: &txn.view(), scope }, write)?;
     let mut result = match planned {
         Ok(plan) => {
+            if let Err(refusal) = state.check_quotas(|| plan.changes.iter().filter_map(planned_write).collect())? {
+                return Ok(Err(refusal));
+            }
             plan.changes.into_iter().try_for_each(|change| change_key(txn, lessor, change, reads))?;
             Ok(plan.event)
         }
         Err(refusal) => Err(refusal),
     };
     limit_values(&mut result, reads);
-    Ok(TreeReply { revision: txn.revision(), result, is_incomplete: reads.is_incomplete() })
+    Ok(Ok(TreeReply { revision: txn.revision(), result, is_incomplete: reads.is_incomplete() }))
+}
+
+fn planned_write(change: &KeyChange) -> Option<(Bytes, Option<usize>)> {
+    match change {
+        KeyChange::Put(key, value) => Some((key.clone(), Some(value.len()))),
+        KeyChange::Delete(key) => Some((key.clone(), None)),
+        KeyChange::DeleteBelow(_) => None,
+    }
 }
 
 fn change_key(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, change: KeyChange, reads: &mut Reads) -> Result<(), BackendError> {

@@ -7,6 +7,7 @@ use super::{
     super::{
         lease::Lessor,
         mvcc::{MvccStore, RangeBudget, WriteTxn, WriterDisk},
+        quota::PlannedWrites,
         refusal::Refusal,
     },
     compare::Compares,
@@ -24,6 +25,28 @@ type BranchPath = Vec<bool>;
 /// any more.
 pub struct CheckedTxn {
     path: BranchPath,
+}
+
+impl CheckedTxn {
+    /// Returns its puts, and its deletes of single keys.
+    pub fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
+        let mut writes = PlannedWrites::new();
+        plan_writes(request, &mut self.path.iter(), &mut writes);
+        writes
+    }
+}
+
+fn plan_writes(request: &TxnRequest, path: &mut std::slice::Iter<'_, bool>, writes: &mut PlannedWrites) {
+    for op in chosen_branch(request, *path.next().expect("the path has a verdict for each transaction on it")) {
+        match &op.request {
+            Some(Request::RequestPut(put)) => writes.extend(kv::planned_write(put)),
+            Some(Request::RequestDeleteRange(delete)) if delete.range_end.is_empty() => {
+                writes.extend([(delete.key.clone(), None)])
+            }
+            Some(Request::RequestTxn(nested)) => plan_writes(nested, path, writes),
+            _ => {}
+        }
+    }
 }
 
 /// Evaluates all compares against the state before the transaction, and checks every operation in

@@ -26,7 +26,7 @@ use crate::core::{
     raft::{AppliedState, Configuration},
     revision::Revision,
     storage::{
-        backend::{BackendError, DurableRead, Table, table::meta},
+        backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
         bbolt::{Buckets, Database, ReadAt},
     },
 };
@@ -57,7 +57,7 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
         if Revision::from_record_key(key).is_some_and(|(revision, _)| revision.main > current) {
             break;
         }
-        file.row(key, value)?;
+        file.row(key, &unpack_record(disk, key, value)?)?;
     }
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
@@ -151,12 +151,14 @@ fn damaged(table: Table, key: &[u8]) -> BackendError {
 
 fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
     let alarms = Alarms::load(disk)?;
-    let encoded = alarms.iter().map(|(kind, member_id)| {
+    let encoded = alarms.iter().filter_map(|(kind, member_id)| {
         let alarm = match kind {
             AlarmKind::NoSpace => AlarmType::Nospace,
             AlarmKind::Corrupt => AlarmType::Corrupt,
+            // These concern the copy of another member, not this data.
+            AlarmKind::Damaged | AlarmKind::RepairRequested => return None,
         };
-        (AlarmMember { member_id, alarm: alarm.into() }.encode_to_vec(), Vec::new())
+        Some((AlarmMember { member_id, alarm: alarm.into() }.encode_to_vec(), Vec::new()))
     });
     Ok(encoded.collect())
 }

@@ -24,7 +24,7 @@ use super::{
 use crate::core::{
     revision::Revision,
     storage::{
-        backend::{Durable, Table, Version, table, table::meta},
+        backend::{Batch, Compressor, Durable, Table, Version, table, table::meta},
         bbolt::{Database, ReadAt},
     },
 };
@@ -107,15 +107,15 @@ struct KeyRows {
 impl KeyImport {
     fn run(&mut self, file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<()> {
         let mut rows = file.bucket(KEY)?.ok_or(EtcdFileError::NoBucket("key"))?;
-        let mut pending = KeyRows::default();
+        let (mut pending, mut compressor) = (KeyRows::default(), Compressor::default());
         while let Some((key, value)) = rows.next()? {
             self.add(key, Bytes::copy_from_slice(value), &mut pending)?;
             if pending.bytes >= BYTES_PER_COMMIT || pending.records.len() >= RECORDS_PER_COMMIT {
-                std::mem::take(&mut pending).commit(store)?;
+                std::mem::take(&mut pending).commit(store, &mut compressor)?;
                 progress(self.bytes);
             }
         }
-        pending.commit(store)?;
+        pending.commit(store, &mut compressor)?;
         progress(self.bytes);
         Ok(())
     }
@@ -125,7 +125,8 @@ impl KeyImport {
         let version = if tombstone {
             Version::TOMBSTONE
         } else {
-            Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone }
+            let value_bytes = Some(kv.value.len() as u32);
+            Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone, value_bytes }
         };
         if version.lease != 0 {
             self.attached.insert(Bytes::copy_from_slice(&kv.key), (version.lease, revision));
@@ -148,9 +149,10 @@ impl KeyImport {
 }
 
 impl KeyRows {
-    fn commit(mut self, store: &dyn Durable) -> Result<()> {
+    fn commit(mut self, store: &dyn Durable, compressor: &mut Compressor) -> Result<()> {
         self.index.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
         store.commit(&mut |batch| {
+            let mut batch = compressor.wrap(batch);
             let mut value = Vec::new();
             for (revision, tombstone, record) in &self.records {
                 batch.append(Table::Record, revision.record_key(*tombstone).as_ref(), record)?;

@@ -64,6 +64,7 @@ pub struct Membership {
     /// Ids of removed members, each with its last name.
     removed: BTreeMap<u64, String>,
     cluster_version: Option<String>,
+    downgrade: Option<String>,
     origin: Option<u64>,
 }
 
@@ -85,6 +86,8 @@ impl Membership {
         if let Some(version) = disk.get(Table::Meta, meta::CLUSTER_VERSION)? {
             membership.cluster_version = Some(String::from_utf8_lossy(version).into_owned());
         }
+        membership.downgrade =
+            disk.get(Table::Meta, meta::DOWNGRADE)?.map(|version| String::from_utf8_lossy(version).into_owned());
         if let Some(origin) = disk.get(Table::Meta, meta::CLUSTER_ORIGIN)? {
             let damaged = || BackendError::Damaged { table: Table::Meta.name(), key: meta::CLUSTER_ORIGIN.to_vec() };
             membership.origin = Some(u64::from_le_bytes(origin.try_into().map_err(|_| damaged())?));
@@ -146,9 +149,9 @@ impl Membership {
         }
     }
 
-    /// The version that all members support, once it is decided.
+    /// The version that all members support, once it is decided, or the target of a downgrade.
     pub fn cluster_version(&self) -> Option<&str> {
-        self.cluster_version.as_deref()
+        self.downgrade().or(self.cluster_version.as_deref())
     }
 
     /// The random id that distinguishes this cluster from others with the same members and flags.
@@ -162,6 +165,20 @@ impl Membership {
             out.put_small(Table::Meta, meta::CLUSTER_ORIGIN, &origin.to_le_bytes());
             self.origin = Some(origin);
         }
+    }
+
+    /// The target version of an enabled downgrade.
+    pub fn downgrade(&self) -> Option<&str> {
+        self.downgrade.as_deref()
+    }
+
+    /// Enables a downgrade to this version, or cancels it.
+    pub fn set_downgrade(&mut self, target: Option<String>, out: &Generation) {
+        match &target {
+            Some(target) => out.put_small(Table::Meta, meta::DOWNGRADE, target.as_bytes()),
+            None => out.delete_small(Table::Meta, meta::DOWNGRADE),
+        }
+        self.downgrade = target;
     }
 
     pub fn set_cluster_version(&mut self, version: String, out: &Generation) {

@@ -26,7 +26,7 @@ use bytes::Bytes;
 use super::record::key_in;
 use crate::core::{
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, IndexKey, LongIndex, Result, Table, Version, table},
+    storage::backend::{BackendError, DurableRead, IndexKey, LongIndex, Result, Table, Version, table, unpack_record},
 };
 
 /// Bytes of keys at which a plan takes no further revision. They are kept in memory.
@@ -115,7 +115,8 @@ pub fn plan_sweep(disk: &dyn DurableRead, long: &LongIndex, span: SweepSpan, rec
             break;
         }
         (records, main) = (records + 1, revision.main);
-        let key = key_in(record).ok_or_else(damaged)?;
+        let record = unpack_record(disk, at, record)?;
+        let key = key_in(&record).ok_or_else(damaged)?;
         // After an interrupted sweep this record may be all that is left of a deleted key.
         if tombstone && revision.main < compact && !table::is_long(key) {
             found.tombstones.push(revision);

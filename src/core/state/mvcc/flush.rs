@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::compact::{SweepSlice, SweptRow};
 use crate::core::{
     revision::Revision,
-    storage::backend::{Backend, Batch, Generation, IndexKey, Result, State, Table, table, table::meta},
+    storage::backend::{Backend, Batch, Durable, Generation, IndexKey, Result, State, Table, table, table::meta},
 };
 
 /// A generation that is being written to disk.
@@ -33,10 +33,18 @@ impl Flush {
     /// # Errors
     /// If the disk fails. Nothing was written then.
     pub fn commit(&self) -> Result<()> {
-        self.state.durable.commit(&mut |batch| {
-            write_generation(batch, &self.generation)?;
-            self.sweep.as_ref().map_or(Ok(()), |sweep| write_sweep(batch, sweep))
-        })
+        self.durable().commit(&mut |batch| self.write(batch))
+    }
+
+    /// The store that it is written to.
+    pub fn durable(&self) -> &Arc<dyn Durable> {
+        &self.state.durable
+    }
+
+    /// Writes everything to a batch of [`Self::durable`], instead of [`Self::commit`].
+    pub fn write(&self, batch: &mut dyn Batch) -> Result<()> {
+        write_generation(batch, &self.generation)?;
+        self.sweep.as_ref().map_or(Ok(()), |sweep| write_sweep(batch, sweep))
     }
 
     /// Makes readers use the disk instead of the generation. Returns the slice that was swept, if

@@ -21,6 +21,9 @@ use crate::core::{
 /// The name of etcd's bucket, with which every hash begins.
 const BUCKET: &[u8] = b"key";
 
+/// Bytes of changes that are hashed with one view. An open view keeps the disk from reusing pages.
+const BYTES_PER_VIEW: usize = 4 << 20;
+
 /// A hash, and the revisions that it covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvHash {
@@ -73,6 +76,24 @@ pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
     Ok(hash)
 }
 
+/// Hashes the changes of the main revisions `(after, to]`. `None` if `after` is compacted.
+pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32>> {
+    let (mut hash, mut next) = (0, Some(Revision::new(after + 1, 0)));
+    while let Some(from) = next.take() {
+        let mut bytes = 0;
+        View::new(store.backend().state(), to).records(from, |at, tombstone, record| {
+            if bytes > BYTES_PER_VIEW {
+                next = Some(at);
+                return Ok(false);
+            }
+            bytes += record.len();
+            hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, at.record_key(tombstone).as_ref()), record);
+            Ok(true)
+        })?;
+    }
+    Ok((after >= store.compact_revision()).then_some(hash))
+}
+
 /// Whether a record at or below the compact revision is hashed.
 fn is_hashed(view: &View, at: Revision, tombstone: bool, record: &[u8], newest_until: Revision) -> Result<bool> {
     if tombstone {
@@ -84,8 +105,8 @@ fn is_hashed(view: &View, at: Revision, tombstone: bool, record: &[u8], newest_u
 }
 
 /// Replicated tables besides the history of keys.
-const REPLICATED_TABLES: [Table; 7] =
-    [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token];
+const REPLICATED_TABLES: [Table; 8] =
+    [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token, Table::Quota];
 
 /// Hashes the readable history, leases, members, alarms and users. The hash does not depend on how
 /// much of them is flushed, or on the progress of the sweep.

@@ -21,13 +21,14 @@ mod received;
 mod record;
 mod scan;
 mod store;
+mod usage;
 mod view;
 mod write_txn;
 
 pub use compact::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, SweptRow, plan_sweep};
 pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
-pub use hash::{KvHash, hash_kv, hash_state, hash_view};
+pub use hash::{KvHash, hash_changes, hash_kv, hash_state, hash_view};
 pub use kv_list::{KVS_FIELD, KvList};
 pub use range::{
     Admission, RangeBudget, RangeOptions, RangeResult, ResultSize, SortBy, fits_in_budget, run_range, run_range_if,
@@ -37,6 +38,7 @@ pub use received::ReceivedRecord;
 pub use record::{decode_record, encode_record, key_in, value_of, without_value};
 pub use scan::Scan;
 pub use store::{MvccStore, RevisionRefusal, StoredRevisions};
+pub use usage::usage_by_prefix;
 pub use view::{Found, View};
 pub use write_txn::{WriteTxn, WriterDisk};
 

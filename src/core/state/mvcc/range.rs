@@ -247,11 +247,11 @@ pub fn run_range_if(
 pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -> Result<bool> {
     if let KeyRange::One(key) = range {
         let found = view.newest(key)?.filter(|found| !found.version.tombstone);
-        return found.map_or(Ok(true), |found| Ok(budget.take_bytes(view.record_in_place(&found)?.len())));
+        return found.map_or(Ok(true), |found| Ok(budget.take_bytes(view.record_bytes(&found)?)));
     }
     let mut scan = view.scan_within(range, budget.keys_max)?;
     while let Some((_, found)) = scan.next_key(view.upper())? {
-        if !budget.take_bytes(view.record_in_place(&found)?.len()) {
+        if !budget.take_bytes(view.record_bytes(&found)?) {
             return Ok(false);
         }
     }

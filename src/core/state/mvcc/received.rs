@@ -33,9 +33,10 @@ impl ReceivedRecord {
         let (revision, tombstone) = Revision::from_record_key(key)?;
         // etcd writes an empty record to raise the revision during a restore.
         let is_mark = record.is_empty();
-        let KeyValue { key, create_revision: create, mod_revision, version, lease, .. } =
+        let KeyValue { key, create_revision: create, mod_revision, version, lease, value } =
             decode_record(record.clone(), revision).ok()?;
-        let version = if tombstone { Version::TOMBSTONE } else { Version { create, version, lease, tombstone } };
+        let value_bytes = Some(value.len() as u32);
+        let version = if tombstone { Version::TOMBSTONE } else { Version { create, version, lease, tombstone, value_bytes } };
         (tombstone || is_mark || mod_revision == revision.main).then_some(Self { revision, key, version, record })
     }
 }

@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn the_encoding_equals_that_of_the_protobuf_library() {
         for (key, value, lease) in [(&b"k"[..], &b"v"[..], 0), (b"", b"", 7), (&[7; 300], &[0; 20_000], -1)] {
-            let version = Version { create: 3, version: 2, lease, tombstone: false };
+            let version = Version { create: 3, version: 2, lease, ..Version::default() };
             let ours = encode_record(key, value, Revision::new(300, 4), &version);
             let theirs = KeyValue {
                 key: Bytes::copy_from_slice(key),

@@ -9,12 +9,15 @@ use super::{
     gaps::Gaps,
     kv_list::KvList,
     range::{Admission, Admit, ResultSize},
+    record::value_of,
     scan::Scan,
 };
 use crate::core::{
     key_range::KeyRange,
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, Generation, Result, State, Table, Version, table},
+    storage::backend::{
+        BackendError, DurableRead, Generation, Result, State, Table, Version, table, unpack_record, unpacked_len,
+    },
 };
 
 /// Bytes of records from which on [`View::read_records`] reports their size, whenever it has doubled.
@@ -135,14 +138,39 @@ impl View {
         }
     }
 
-    /// Like [`Self::record`], but does not copy a record from disk.
+    /// Like [`Self::record`], but does not copy a plain record from disk.
     pub fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
         if let Some(record) = &found.record {
             return Ok(Cow::Borrowed(record));
         }
-        self.stored_record(found.revision, found.version.tombstone)
+        match self.stored_record(found.revision, found.version.tombstone)? {
+            Cow::Borrowed(stored) => self.unpack(found.revision, stored),
+            in_memory @ Cow::Owned(_) => Ok(in_memory),
+        }
     }
 
+    /// Returns the size of a version's record, without decompressing it.
+    pub fn record_bytes(&self, found: &Found) -> Result<usize> {
+        match &found.record {
+            Some(record) => Ok(record.len()),
+            None => Ok(unpacked_len(&self.stored_record(found.revision, found.version.tombstone)?)),
+        }
+    }
+
+    /// Returns the size of a version's value.
+    pub fn value_bytes(&self, found: &Found) -> Result<usize> {
+        match found.version.value_bytes {
+            Some(bytes) => Ok(bytes as usize),
+            None if found.version.tombstone => Ok(0),
+            None => Ok(value_of(&self.record_in_place(found)?, found.revision)?.len()),
+        }
+    }
+
+    fn unpack<'a>(&self, revision: Revision, stored: &'a [u8]) -> Result<Cow<'a, [u8]>> {
+        unpack_record(self.disk()?, revision.record_key(false).as_ref(), stored)
+    }
+
+    /// Returns a record that may be compressed.
     fn stored_record(&self, revision: Revision, tombstone: bool) -> Result<Cow<'_, [u8]>> {
         if let Some(record) = self.disk()?.get(Table::Record, revision.record_key(tombstone).as_ref())? {
             return Ok(Cow::Borrowed(record));
@@ -181,18 +209,20 @@ impl View {
             }
             let record = disk.get(Table::Record, revision.record_key(false).as_ref())?;
             records[at] = record.ok_or(BackendError::Missing(revision))?;
-            bytes += records[at].len();
+            bytes += unpacked_len(records[at]);
         }
         if bytes > bytes_max {
             return Ok(None);
         }
-        let framed_bytes = KvList::framed_bytes(records.iter().map(|record| record.len()));
+        let framed_bytes = KvList::framed_bytes(records.iter().map(|record| unpacked_len(record)));
         match admit(ResultSize::Exactly(framed_bytes)) {
             Admission::Refused => Ok(None),
             Admission::InParts => Ok(Some(Records::Found(places.iter().map(|place| place.revision).collect()))),
             Admission::Admitted => {
                 let mut list = KvList::with_capacity(framed_bytes);
-                records.iter().for_each(|record| list.push(record));
+                for (place, record) in places.iter().zip(records) {
+                    list.push(&self.unpack(place.revision, record)?);
+                }
                 Ok(Some(Records::Copied(list)))
             }
         }
@@ -209,11 +239,11 @@ impl View {
             records[at] = self.stored_record(revision, false)?;
         }
         let mut list = KvList::default();
-        for record in &records {
-            if !list.is_empty() && list.frames().len() + record.len() > bytes_max {
+        for (revision, record) in revisions.iter().zip(&records) {
+            if !list.is_empty() && list.frames().len() + unpacked_len(record) > bytes_max {
                 break;
             }
-            list.push(record);
+            list.push(&self.unpack(*revision, record)?);
         }
         Ok(list)
     }
@@ -237,7 +267,7 @@ impl View {
             let (key, value) = row?;
             let (revision, tombstone) = Revision::from_record_key(key)
                 .ok_or_else(|| BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() })?;
-            if revision > self.upper || !each(revision, tombstone, value)? {
+            if revision > self.upper || !each(revision, tombstone, &self.unpack(revision, value)?)? {
                 return Ok(());
             }
             next = Revision::new(revision.main, revision.sub + 1);

@@ -152,10 +152,8 @@ impl<'a> WriteTxn<'a> {
         let revision = self.next();
         assert!(previous.is_none_or(|found| !found.version.tombstone), "a deleted key has no previous version");
         self.added_keys += i64::from(previous.is_none());
-        let version = match previous {
-            Some(found) => Version { create: found.version.create, version: found.version.version + 1, lease, tombstone: false },
-            None => Version { create: revision.main, version: 1, lease, tombstone: false },
-        };
+        let (create, version) = previous.map_or((revision.main, 1), |found| (found.version.create, found.version.version + 1));
+        let version = Version { create, version, lease, tombstone: false, value_bytes: Some(value.len() as u32) };
         let record = encode_record(key, value, revision, &version);
         let key = key_of(&record, key.len());
         self.changes.push(Change {

@@ -15,7 +15,7 @@ use arc_swap::ArcSwap;
 use heed::{Database, Env, EnvFlags, EnvOpenOptions, PutFlags, RoTxn, RwTxn, WithoutTls, types::Bytes as Raw};
 use parking_lot::Mutex;
 
-use super::{BackendError, Batch, Durable, DurableRead, Result, Row, Rows, Sizes, Table, pages};
+use super::{BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Row, Rows, Sizes, Table, pages};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -35,13 +35,14 @@ const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
 type Tables = [Option<Database<Raw, Raw>>; Table::ALL.len()];
 
 /// Tables that do not exist in files of earlier versions.
-const ADDED_LATER: [Table; 3] = [Table::User, Table::Role, Table::Token];
+const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota];
 
 /// An open LMDB file.
 pub struct Lmdb {
     env: Env<WithoutTls>,
     tables: Tables,
     snapshots: Snapshots,
+    dictionaries: Arc<Dictionaries>,
     /// The path of the file, for error messages.
     place: Arc<str>,
 }
@@ -117,7 +118,7 @@ impl Lmdb {
         }
         txn.commit().map_err(fault(&place, "open"))?;
         let tables = tables.try_into().expect("one database for each table");
-        Ok(Self { snapshots: Snapshots::new(&env), env, tables, place })
+        Ok(Self { snapshots: Snapshots::new(&env), dictionaries: Arc::default(), env, tables, place })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -148,7 +149,7 @@ impl Lmdb {
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
         let tables = tables.try_into().expect("one database for each table");
-        Ok(Self { snapshots: Snapshots::new(&env), env, tables, place })
+        Ok(Self { snapshots: Snapshots::new(&env), dictionaries: Arc::default(), env, tables, place })
     }
 }
 
@@ -185,6 +186,12 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 }
 
 impl Lmdb {
+    /// Writes a synced copy without unused pages to a new file.
+    pub fn copy_compacted(&self, target: &Path) -> Result<()> {
+        let copy = self.env.copy_to_path(target, heed::CompactionOption::Enabled).map_err(fault(&self.place, "copy"))?;
+        sync(&copy, target)
+    }
+
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
     /// "input/output error".
     fn explain_write_error(&self, error: BackendError) -> BackendError {
@@ -201,8 +208,8 @@ pub(super) fn is_damage(error: &heed::Error) -> bool {
 }
 
 /// The part of an error message that says what an operator can do.
-pub(super) fn remedy(error: &heed::Error) -> &'static str {
-    if is_damage(error) { "; restore this member from a snapshot or another member" } else { "" }
+pub(super) fn remedy(error: &heed::Error) -> String {
+    if is_damage(error) { format!("; {DAMAGE_REMEDY}") } else { String::new() }
 }
 
 /// Creates LMDB's lock file in its full size and allocates disk space for it.
@@ -275,7 +282,13 @@ impl Durable for Lmdb {
         // never as newer.
         let commit = self.snapshots.newest.load_full();
         let txn = self.env.clone().static_read_txn().map_err(fault(&self.place, "read"))?;
-        Ok(Box::new(LmdbRead { txn, tables: self.tables, place: Arc::clone(&self.place), _commit: commit }))
+        Ok(Box::new(LmdbRead {
+            txn,
+            tables: self.tables,
+            place: Arc::clone(&self.place),
+            dictionaries: Arc::clone(&self.dictionaries),
+            _commit: commit,
+        }))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
@@ -302,13 +315,18 @@ impl Durable for Lmdb {
         self.snapshots.oldest().map_or(0, |before| allocated(&self.env).saturating_sub(before))
     }
 
-    fn open_snapshots(&self) -> usize {
-        self.snapshots.count()
+    fn check_pages(&self) -> Result<()> {
+        if allocated(&self.env) > pages::LEAVES_BYTES_MAX {
+            return Ok(());
+        }
+        // The reader keeps the pages from being reused. No commit may change the meta pages while they are read.
+        let _reader = self.read()?;
+        let no_commits = self.env.write_txn().map_err(fault(&self.place, "check"))?;
+        pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.place))
     }
 
-    fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let copy = self.env.copy_to_path(target, heed::CompactionOption::Enabled).map_err(fault(&self.place, "copy"))?;
-        sync(&copy, target)
+    fn open_snapshots(&self) -> usize {
+        self.snapshots.count()
     }
 }
 
@@ -316,8 +334,24 @@ struct LmdbRead {
     txn: RoTxn<'static, WithoutTls>,
     tables: Tables,
     place: Arc<str>,
+    dictionaries: Arc<Dictionaries>,
     /// Marks the commit as being read; see [`Snapshots`].
     _commit: Arc<u64>,
+}
+
+impl LmdbRead {
+    /// Checks the row before `key`. A search may pass the wanted row if that row's key is damaged. It would
+    /// then find a valid older version, or none.
+    fn check_position(&self, table: Table, rows: Database<Raw, Raw>, key: &[u8]) -> Result<()> {
+        if key.is_empty() {
+            return Ok(());
+        }
+        match rows.get_lower_than(&self.txn, key).map_err(fault(&self.place, "read"))? {
+            Some((before, _)) if before >= key => Err(BackendError::Damaged { table: table.name(), key: before.to_vec() }),
+            Some(row) => checked_row(table, row).map(drop),
+            None => Ok(()),
+        }
+    }
 }
 
 impl DurableRead for LmdbRead {
@@ -329,17 +363,26 @@ impl DurableRead for LmdbRead {
 
     fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>> {
         let Some(rows) = &self.tables[table as usize] else { return Ok(None) };
+        self.check_position(table, *rows, key)?;
         let row = rows.get_greater_than_or_equal_to(&self.txn, key).map_err(fault(&self.place, "read"))?;
+        if row.is_some_and(|(found, _)| found < key) {
+            return Err(BackendError::Damaged { table: table.name(), key: key.to_vec() });
+        }
         row.map(|row| checked_row(table, row)).transpose()
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         let Some(rows) = &self.tables[table as usize] else { return Ok(Box::new(std::iter::empty())) };
+        self.check_position(table, *rows, from)?;
         // LMDB does not accept an empty key.
         let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
         let bounds = (start, Bound::Unbounded);
         let rows = rows.range(&self.txn, &bounds).map_err(fault(&self.place, "read"))?;
         Ok(Box::new(rows.map(move |row| checked_row(table, row.map_err(fault(&self.place, "read"))?))))
+    }
+
+    fn dictionaries(&self) -> &Dictionaries {
+        &self.dictionaries
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
 
-use super::{BackendError, DurableRead, IndexKey, Result, Table, Version, table};
+use super::{BackendError, DurableRead, IndexKey, Result, Table, Version, table, unpack_record};
 use crate::core::revision::Revision;
 
 /// The index of long keys. The flusher writes it, any thread reads it.
@@ -40,7 +40,7 @@ impl LongIndex {
             let record = disk
                 .get(Table::Record, revision.record_key(version.tombstone).as_ref())?
                 .ok_or(BackendError::Missing(revision))?;
-            let key = KeyValue::decode(record).map_err(|_| damaged())?.key;
+            let key = KeyValue::decode(&*unpack_record(disk, key, record)?).map_err(|_| damaged())?.key;
             index.insert(key, revision, version);
         }
         Ok(index)

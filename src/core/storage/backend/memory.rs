@@ -1,10 +1,10 @@
 //! A backend in memory, for unit tests and simulated members. Each commit creates a new snapshot.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
 
-use super::{BackendError, Batch, Durable, DurableRead, Result, Row, Rows, Sizes, Table};
+use super::{Batch, Dictionaries, Durable, DurableRead, Result, Row, Rows, Sizes, Table};
 
 type Tables = [BTreeMap<Vec<u8>, Vec<u8>>; Table::ALL.len()];
 
@@ -22,7 +22,7 @@ impl Clone for MemoryStore {
 
 impl Durable for MemoryStore {
     fn read(&self) -> Result<Box<dyn DurableRead>> {
-        Ok(Box::new(MemoryRead(Arc::clone(&self.tables.read()))))
+        Ok(Box::new(MemoryRead(Arc::clone(&self.tables.read()), Dictionaries::default())))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
@@ -37,14 +37,9 @@ impl Durable for MemoryStore {
         let bytes = tables.iter().flatten().map(|(key, value)| (key.len() + value.len()) as u64).sum();
         Ok(Sizes { allocated: bytes, in_use: bytes })
     }
-
-    fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let source = std::io::Error::from(std::io::ErrorKind::Unsupported);
-        Err(BackendError::Io { path: target.display().to_string(), source })
-    }
 }
 
-struct MemoryRead(Arc<Tables>);
+struct MemoryRead(Arc<Tables>, Dictionaries);
 
 impl DurableRead for MemoryRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
@@ -57,6 +52,10 @@ impl DurableRead for MemoryRead {
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         Ok(Box::new(self.0[table as usize].range(from.to_vec()..).map(|(k, v)| Ok((k.as_slice(), v.as_slice())))))
+    }
+
+    fn dictionaries(&self) -> &Dictionaries {
+        &self.1
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {

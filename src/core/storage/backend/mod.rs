@@ -17,6 +17,8 @@
 //!
 //! Not here: the meaning of revisions (`state/mvcc`) and when to flush (`server/flusher`).
 
+mod compression;
+mod copy;
 #[cfg(test)]
 mod damage_tests;
 mod lmdb;
@@ -26,16 +28,22 @@ mod overlay;
 mod pages;
 pub mod table;
 
-use std::{path::Path, sync::Arc};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use parking_lot::{Condvar, Mutex};
 
+pub use compression::{Compressor, Dictionaries, unpack_record, unpacked_len};
+pub use copy::StoreCopy;
 pub use lmdb::Lmdb;
 pub use long::{LongIndex, Pin};
 pub use memory::MemoryStore;
 pub use overlay::{Generation, IndexKey, Latest, OverlayVersion, RecordRow};
 pub use table::{Table, Version};
+
+/// Ends the text of each error that means damaged data. Faults pass between threads as text, and
+/// this marks those that a repair can cure.
+pub const DAMAGE_REMEDY: &str = "restore this member from a snapshot or another member";
 
 /// A failure of the disk, or damaged data. The member stops.
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +52,7 @@ pub enum BackendError {
     #[error("backend {operation} {path}: {source}{}", lmdb::remedy(source))]
     Lmdb { operation: &'static str, path: String, source: heed::Error },
     /// The pages of the file are inconsistent.
-    #[error("state file {path} is damaged: {detail}; restore this member from a snapshot or another member")]
+    #[error("state file {path} is damaged: {detail}; {DAMAGE_REMEDY}")]
     DamagedFile { path: String, detail: String },
     /// A write failed because the disk is full.
     #[error("the disk is full: {path} could not be written ({reason}); free space and start this member again")]
@@ -53,10 +61,10 @@ pub enum BackendError {
     #[error("backend {path}: {source}")]
     Io { path: String, source: std::io::Error },
     /// A row does not have the layout of its table, or its checksum is wrong.
-    #[error("damaged row in table {table} at key {key:02x?}; restore this member from a snapshot or another member")]
+    #[error("damaged row in table {table} at key {key:02x?}; {DAMAGE_REMEDY}")]
     Damaged { table: &'static str, key: Vec<u8> },
     /// The index refers to a record that does not exist.
-    #[error("record of revision {0} is missing; restore this member from a snapshot or another member")]
+    #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
     Missing(crate::core::revision::Revision),
 }
 
@@ -98,13 +106,14 @@ pub trait Durable: Send + Sync + 'static {
     fn grown_under_snapshot(&self) -> u64 {
         0
     }
+    /// Checks the structure of the file, if there is one and that takes at most a few seconds.
+    fn check_pages(&self) -> Result<()> {
+        Ok(())
+    }
     /// Returns the number of open snapshots, if they are counted.
     fn open_snapshots(&self) -> usize {
         0
     }
-    /// Writes a synced copy without unused pages to a new file. A store without files returns an
-    /// error.
-    fn copy_compacted(&self, target: &Path) -> Result<()>;
 }
 
 /// A key and its value, borrowed from a snapshot.
@@ -119,6 +128,8 @@ pub trait DurableRead: Send {
     fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>>;
     /// Returns all rows from `from` on.
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>>;
+    /// The dictionaries of this store that were prepared for reading.
+    fn dictionaries(&self) -> &Dictionaries;
     /// Returns the last row.
     fn last(&self, table: Table) -> Result<Option<Row<'_>>>;
 }

@@ -202,7 +202,7 @@ mod tests {
     fn latest_version_is_found_after_many_changes() {
         let generation = Generation::default();
         let insert = |main| {
-            let version = Version { create: 2, version: main, lease: 0, tombstone: false };
+            let version = Version { create: 2, version: main, ..Version::default() };
             generation.insert("k".into(), Revision::new(main, 0), version, Bytes::new());
         };
         let latest = || generation.latest(&"k".into()).map(|latest| latest.revision.main);
@@ -219,7 +219,7 @@ mod tests {
     fn newest_version_at_or_below_a_revision_is_found() {
         let generation = Generation::default();
         for main in [2, 5, 9] {
-            let version = Version { create: 2, version: main, lease: 0, tombstone: false };
+            let version = Version { create: 2, version: main, ..Version::default() };
             generation.insert("k".into(), Revision::new(main, 0), version, Bytes::new());
         }
         let at = |main| generation.newest(&"k".into(), Revision::new(main, u32::MAX)).map(|(r, _)| r.main);

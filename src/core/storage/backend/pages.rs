@@ -28,7 +28,7 @@
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
 /// In larger files only branches are checked and not leaves, so that a start does not take minutes.
-const LEAVES_BYTES_MAX: u64 = 4 << 30;
+pub(super) const LEAVES_BYTES_MAX: u64 = 4 << 30;
 /// Maximum number of adjacent pages that are read at once.
 const RUN_PAGES: usize = 64;
 
@@ -75,15 +75,20 @@ fn damage<T>(text: String) -> Result<T> {
 /// Checks the trees of the newest commit. A missing or empty file is valid, because LMDB creates a
 /// new one.
 pub(super) fn check(path: &Path) -> Result<()> {
-    check_until(path, LEAVES_BYTES_MAX)
+    check_in_use(path, ())
+}
+
+/// Like [`check`], and drops `guard` when it has read the meta pages.
+pub(super) fn check_in_use<G>(path: &Path, guard: G) -> Result<()> {
+    check_until(path, LEAVES_BYTES_MAX, guard)
 }
 
 /// Like [`check`], but includes the leaves of files of any size.
 pub(super) fn check_all(path: &Path) -> Result<()> {
-    check_until(path, u64::MAX)
+    check_until(path, u64::MAX, ())
 }
 
-fn check_until(path: &Path, leaves_bytes_max: u64) -> Result<()> {
+fn check_until<G>(path: &Path, leaves_bytes_max: u64, guard: G) -> Result<()> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -99,6 +104,7 @@ fn check_until(path: &Path, leaves_bytes_max: u64) -> Result<()> {
     let mut second = vec![0; 512];
     read_at(&file, &mut second, page_bytes as u64)?;
     let metas = [MetaPage::read(&first, 0)?, MetaPage::read(&second, 1)?];
+    drop(guard);
     let head = newest(&metas)?;
     let pages = usize::try_from(head.last_page).ok().and_then(|last| last.checked_add(1)).filter(|pages| *pages < 1 << 40);
     let Some(pages) = pages else { return damage(format!("its meta page counts {} pages", head.last_page)) };

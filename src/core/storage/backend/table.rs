@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! table    key                                    value                            notes
-//! record   main(8) '_' sub(8) ['t']               encoded mvccpb.KeyValue          same as etcd's bucket "key"
+//! record   main(8) '_' sub(8) ['t']               encoded mvccpb.KeyValue          etcd's bucket "key"; see `compression`
 //! index    escaped key, ff..-main(8) ff..-sub(4)  Version                          newest version of a key first
 //! long     main(8) sub(4)                         Version                          like index, for keys too long for LMDB
 //! lease    id(8)                                  granted(8) remaining(8)          in seconds
@@ -12,9 +12,11 @@
 //! user     name; if long, its start and a digest  encoded authpb.User
 //! role     same as user                           encoded authpb.Role
 //! token    SHA-256 of the token's letters(32)     index(8) renewed(8) user         issued and last renewed by these entries
+//! dictionary  number(1)                           zstd dictionary                  never changed or removed
+//! quota    prefix                                 encoded storage.Quota
 //! meta     name                                   see `meta`
 //!
-//! Version  flags(1) create(8) version(8) lease(8), integers little-endian
+//! Version  flags(1) create(8) version(8) lease(8) size(varint), integers little-endian
 //!          flags bit 0: tombstone, and no fields follow; bit 1: a lease follows
 //! ```
 //!
@@ -23,6 +25,8 @@
 //! Keys are escaped so that the bytewise order of index keys is (key ascending, revision
 //! descending). Each zero byte becomes `00 ff`, and `00 01` ends the key. Integers in keys are
 //! big-endian, so that they sort correctly.
+
+use prost::encoding::{decode_varint, encode_varint};
 
 use crate::core::revision::Revision;
 
@@ -41,11 +45,13 @@ pub enum Table {
     User,
     Role,
     Token,
+    Dictionary,
+    Quota,
 }
 
 impl Table {
     /// All tables, in the order in which a snapshot contains them.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 13] = [
         Self::Record,
         Self::Index,
         Self::Long,
@@ -57,6 +63,8 @@ impl Table {
         Self::User,
         Self::Role,
         Self::Token,
+        Self::Dictionary,
+        Self::Quota,
     ];
 
     /// The name on disk and in snapshots.
@@ -73,6 +81,8 @@ impl Table {
             Self::User => "user",
             Self::Role => "role",
             Self::Token => "token",
+            Self::Dictionary => "dictionary",
+            Self::Quota => "quota",
         }
     }
 
@@ -97,11 +107,13 @@ pub struct Version {
     /// The lease that the key is attached to; 0 for none.
     pub lease: i64,
     pub tombstone: bool,
+    /// Size of the value. `None` for a tombstone, and in rows that earlier builds wrote.
+    pub value_bytes: Option<u32>,
 }
 
 impl Version {
     /// The version that a delete creates.
-    pub const TOMBSTONE: Self = Self { create: 0, version: 0, lease: 0, tombstone: true };
+    pub const TOMBSTONE: Self = Self { create: 0, version: 0, lease: 0, tombstone: true, value_bytes: None };
 
     /// Appends the encoded version to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
@@ -114,6 +126,9 @@ impl Version {
         if self.lease != 0 {
             out.extend_from_slice(&self.lease.to_le_bytes());
         }
+        if let Some(bytes) = self.value_bytes {
+            encode_varint(bytes.into(), out);
+        }
     }
 
     /// Decodes a version. Returns `None` if the bytes are invalid.
@@ -123,8 +138,10 @@ impl Version {
         if flags & 1 != 0 {
             return Some(Self::TOMBSTONE);
         }
-        let lease = if flags & 2 != 0 { int(17)? } else { 0 };
-        Some(Self { create: int(1)?, version: int(9)?, lease, tombstone: false })
+        let (lease, end) = if flags & 2 != 0 { (int(17)?, 25) } else { (0, 17) };
+        let mut size = bytes.get(end..)?;
+        let value_bytes = if size.is_empty() { None } else { Some(decode_varint(&mut size).ok()?.try_into().ok()?) };
+        Some(Self { create: int(1)?, version: int(9)?, lease, tombstone: false, value_bytes })
     }
 }
 
@@ -229,6 +246,8 @@ pub mod meta {
     pub const SWEPT_REVISION: &[u8] = b"swept_revision";
     /// Cluster version as text.
     pub const CLUSTER_VERSION: &[u8] = b"cluster_version";
+    /// Target version of an enabled downgrade, as text.
+    pub const DOWNGRADE: &[u8] = b"downgrade";
     /// Random id that the cluster got when it began, little-endian u64.
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
     /// Present while authentication is enabled.
@@ -275,8 +294,8 @@ mod tests {
     fn version_reads_back() {
         for version in [
             Version::TOMBSTONE,
-            Version { create: 3, version: 1, lease: 0, tombstone: false },
-            Version { create: 1 << 40, version: 7, lease: -5, tombstone: false },
+            Version { create: 3, version: 1, lease: 0, ..Version::default() },
+            Version { create: 1 << 40, version: 7, lease: -5, tombstone: false, value_bytes: Some(300) },
         ] {
             let mut out = Vec::new();
             version.encode(&mut out);
@@ -295,7 +314,7 @@ mod tests {
 
     #[test]
     fn mangled_row_is_refused_or_round_trips() {
-        let version = Version { create: 3, version: 2, lease: 7, tombstone: false };
+        let version = Version { create: 3, version: 2, lease: 7, ..Version::default() };
         let mut good = vec![Vec::new(), Vec::new()];
         version.encode(&mut good[0]);
         Version::TOMBSTONE.encode(&mut good[1]);

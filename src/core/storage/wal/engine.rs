@@ -28,7 +28,10 @@ use super::{
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
     tail::{self, End},
 };
-use crate::core::raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
+use crate::core::{
+    raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite},
+    storage::disk_space::DiskSpace,
+};
 
 /// The engine can store many logs. We use one.
 const REGION: u64 = 1;
@@ -47,6 +50,14 @@ pub struct FileSizes {
 impl Default for FileSizes {
     fn default() -> Self {
         Self { file_bytes: 64 << 20, purge_above_bytes: 128 << 20 }
+    }
+}
+
+impl FileSizes {
+    /// Returns sizes with which the log of a small disk fits into its reserve.
+    pub fn for_disk(disk: DiskSpace) -> Self {
+        let file_bytes = (disk.total / 64).clamp(1 << 20, Self::default().file_bytes);
+        Self { file_bytes, purge_above_bytes: 2 * file_bytes }
     }
 }
 
@@ -89,6 +100,18 @@ impl EngineLog {
     /// cannot be read, or another process has the log open.
     pub fn open(directory: &Path) -> Result<Self, LogFault> {
         Self::open_sized(directory, FileSizes::default())
+    }
+
+    /// Removes the log in `directory`, which may be damaged, and creates an empty one. Other files stay.
+    pub fn recreate(directory: &Path) -> Result<Self, LogFault> {
+        let io = |error: std::io::Error| LogFault::Io { place: directory.display().to_string(), detail: error.to_string() };
+        for entry in std::fs::read_dir(directory).map_err(io)? {
+            let path = entry.map_err(io)?.path();
+            if path.ends_with(durable::NAME) || path.extension().is_some_and(|kind| kind == "raftlog" || kind == "rewrite") {
+                std::fs::remove_file(path).map_err(io)?;
+            }
+        }
+        Self::open(directory)
     }
 
     /// Like [`Self::open`], with other file sizes.

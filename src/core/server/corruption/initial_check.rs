@@ -11,11 +11,8 @@ use tonic::Code;
 
 use super::ServerHandle;
 use crate::core::{
-    peer::HashLink,
-    state::{
-        mvcc::{KvHash, hash_kv},
-        refusal::Refusal,
-    },
+    peer::{HashLink, HashScope},
+    state::mvcc::KvHash,
 };
 
 /// How long other members have to connect. Unreachable members are skipped.
@@ -53,7 +50,7 @@ pub async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Res
         let mut comparisons = 0;
         let reason = loop {
             comparisons += 1;
-            match link.hash_kv(member, own.revision).await {
+            match link.hash(member, HashScope::History(own.revision)).await {
                 // The other member compacted the revision before it could hash it.
                 Err(status) if status.code() == Code::FailedPrecondition && comparisons < COMPARISONS_MAX => {
                     own = own_hash(server).await?;
@@ -80,68 +77,5 @@ pub async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Res
 }
 
 async fn own_hash(server: &ServerHandle) -> Result<KvHash, CorruptionError> {
-    server.hash_kv_here(0).await.map_err(CorruptionError::Unreadable)
-}
-
-impl ServerHandle {
-    /// Hashes the history up to `revision` (0: the current one) on a thread for blocking work.
-    ///
-    /// # Errors
-    /// A text.
-    pub async fn hash_kv_here(&self, revision: i64) -> Result<KvHash, String> {
-        let store = self.store().clone();
-        let hashing = tokio::task::spawn_blocking(move || hash_kv(&store, revision));
-        let hashed = hashing.await.map_err(|error| error.to_string())?;
-        hashed.map_err(|error| error.to_string())?.map_err(|refusal| Refusal::from(refusal).to_string())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::atomic::{AtomicI64, Ordering};
-
-    use quorate_proto::peer as wire;
-
-    use super::{super::background_jobs::tests::isolated_server, *};
-    use crate::core::{peer::LeaderFuture, state::membership::Member};
-
-    /// A simulated member that answers with this hash. For the first `compacted_for` requests it is
-    /// compacted.
-    struct Other {
-        hash: u32,
-        compacted_for: AtomicI64,
-    }
-
-    impl HashLink for Other {
-        fn hash_kv(&self, _: u64, _: i64) -> LeaderFuture<wire::HashReply> {
-            let left = self.compacted_for.fetch_sub(1, Ordering::Relaxed).max(0);
-            let reply = wire::HashReply { hash: self.hash, compact_revision: if left > 0 { left } else { -1 } };
-            // Every second request fails because of a compaction.
-            let compacted = (left % 2 == 1).then(|| tonic::Status::failed_precondition("compacted"));
-            Box::pin(async move { compacted.map_or(Ok(reply), Err) })
-        }
-    }
-
-    async fn check(hash: u32, compacted_for: i64) -> Result<(), CorruptionError> {
-        let server = isolated_server();
-        let generation = crate::core::storage::backend::Generation::default();
-        server.state().members.write().set(Member { id: 7, ..Member::default() }, &generation);
-        check_corruption(&server, &Other { hash, compacted_for: compacted_for.into() }).await
-    }
-
-    /// The hash of etcd's empty store.
-    const EMPTY: u32 = 1_084_519_789;
-
-    #[tokio::test]
-    async fn equal_data_passes_and_a_difference_is_reported() {
-        assert_eq!(check(EMPTY, 0).await, Ok(()));
-        let different = CorruptionError::Different { member: 7, revision: 1, own: EMPTY, other: 5 };
-        assert_eq!(check(5, 0).await, Err(different));
-    }
-
-    #[tokio::test]
-    async fn hashes_are_compared_at_equal_compact_revisions_only() {
-        assert!(check(5, 3).await.is_err(), "compared once the compaction is over");
-        assert_eq!(check(5, 100).await, Ok(()), "never comparable");
-    }
+    server.hash_history(0).await.map_err(|status| CorruptionError::Unreadable(status.message().to_owned()))
 }

@@ -1,4 +1,4 @@
-//! The storage quota: a full member refuses writes until an operator has made space.
+//! The storage quota in etcd's way: a full member refuses writes until an operator has made space.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use quorate_proto::etcdserverpb::{
     alarm_request::AlarmAction, request_op::Request,
 };
 
+use super::NO_SPACE;
 use crate::common::{Clients, Cluster, header_revision, wait_until};
 
 const QUOTA_BYTES: i64 = 1 << 20;
 const VALUE_BYTES: usize = 64 << 10;
-const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
 async fn try_put(c: &mut Clients) -> Result<(), String> {
     let request = PutRequest { key: "k".into(), value: vec![b'v'; VALUE_BYTES].into(), ..Default::default() };
@@ -30,7 +30,7 @@ async fn disarm(c: &mut Clients) {
 /// could begin a new revision, and no compaction could remove them.
 #[tokio::test]
 async fn member_is_writable_after_all_keys_were_deleted() {
-    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={QUOTA_BYTES}")]).await;
+    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={QUOTA_BYTES}"), "--auto-disarm-nospace=false"]).await;
     let mut c = cluster.clients().await;
     let put = |batch: usize, at: usize| {
         let key = format!("some/long/path/to/a/key/{batch}-{at}").into();
@@ -52,7 +52,7 @@ async fn member_is_writable_after_all_keys_were_deleted() {
 
 #[tokio::test]
 async fn full_member_accepts_writes_after_compaction() {
-    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={QUOTA_BYTES}")]).await;
+    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={QUOTA_BYTES}"), "--auto-disarm-nospace=false"]).await;
     let mut c = cluster.clients().await;
     assert_eq!(try_put(&mut c).await, Ok(()));
     wait_until(Duration::from_secs(60), "the quota is reached", async || match try_put(&mut c).await {

@@ -1,0 +1,71 @@
+//! `member repair`: asks a member to replace its data by that of the others, and waits for it.
+
+use super::{ambiguous_name, cluster_status::StatusCollector, guided, view::Found};
+use crate::cmd::{
+    alarm::alarms,
+    client::{Client, Retry},
+    context::Context,
+    error::{CliError, Kind, note},
+    output,
+};
+use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const WAIT_MAX: Duration = Duration::from_secs(1800);
+
+/// Replace the data of a damaged member by that of the others
+///
+/// The member keeps its id. Its process must run, and the other members must be a quorum.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// Name of the member, or its id in hexadecimal
+    member: String,
+    /// Return when the repair is requested
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl Args {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        let mut collector = StatusCollector::new(context)?;
+        let view = guided::first_status(&mut collector).await?.view;
+        let name = &self.member;
+        // `alarm list` prints ids in decimal.
+        let member = match (view.find(name), name.parse().ok().filter(|id| view.get(*id).is_some())) {
+            (Found::One(id), _) | (Found::Missing, Some(id)) => id,
+            (Found::Several, _) => return Err(ambiguous_name(&view, name)),
+            (Found::Missing, None) => return Err(CliError::new(Kind::General, format!("no member has the name or id {name}"))),
+        };
+        let client = context.session()?.client;
+        client
+            .call(Retry::AtMostOnce, RepairRequest { member }, async |connection, request| {
+                connection.storage().repair(request).await
+            })
+            .await?;
+        note(format_args!("Requested the repair of member {member:x}. It continues without this command."));
+        if self.no_wait {
+            return Ok(());
+        }
+        timeout(WAIT_MAX, until_repaired(&client, &mut collector, member)).await.map_err(|_| {
+            CliError::new(Kind::General, format!("member {member:x} is not repaired yet"))
+                .hint("Check that it runs, and read its log.")
+        })?;
+        output::line(&format!("Member {member:x} is repaired"))
+    }
+}
+
+async fn until_repaired(client: &Client, collector: &mut StatusCollector, member: u64) {
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        // An error is expected if the endpoint is the repaired member, or that member was the leader.
+        let Ok(reply) = alarms(client, client.deadline()).await else { continue };
+        if !reply.alarms.iter().any(|alarm| (alarm.member_id, alarm.alarm()) == (member, AlarmType::Corrupt))
+            && let Ok(status) = guided::first_status(collector).await
+            && status.view.get(member).is_some_and(|member| member.status().is_some())
+        {
+            return;
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! The Storage service: usage and activity by prefix, quotas for prefixes, and the repair of members.
+
+use std::time::Duration;
+
+use quorate_proto::{
+    etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
+    storage::{
+        ActivityRequest, ActivityResponse, ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest,
+        UsageResponse, storage_server,
+    },
+};
+use tonic::{Request, Response, Status};
+
+use super::{
+    audited,
+    blocking::run_blocking,
+    credentials::RequestCredentials,
+    error::{ApiError, read_fault},
+    metadata::accept_request,
+};
+use crate::core::{
+    security::audit::Change,
+    server::{ServerHandle, corruption::has_quorum_without},
+    state::{
+        alarm::AlarmKind,
+        apply::Command,
+        mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
+        quota::QuotaChange,
+        refusal::Refusal,
+    },
+    storage::backend::BackendError,
+};
+
+/// Longest time for which activity is counted.
+const ACTIVITY_MILLIS_MAX: u32 = 60_000;
+
+/// The result of [`MvccStore::read_at`].
+type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
+
+/// Serves `quorate.storage.Storage`.
+#[derive(Clone)]
+pub struct StorageService {
+    server: ServerHandle,
+}
+
+impl StorageService {
+    pub fn new(server: ServerHandle) -> Self {
+        Self { server }
+    }
+
+    /// Runs a long read of everything that was acknowledged.
+    async fn read<T: Send + 'static>(
+        &self,
+        credentials: &RequestCredentials,
+        read: impl FnOnce(&MvccStore) -> Read<T> + Send + 'static,
+    ) -> Result<T, Status> {
+        let server = self.server.clone();
+        server.linearizable().await?;
+        server.flush_applied().await?;
+        let turn = server.admit_long_read(credentials.reads()).await?;
+        run_blocking(move || {
+            let _turn = turn;
+            Ok(read(server.store()).map_err(|error| read_fault(&server, error))?.map_err(Refusal::from)?.0)
+        })
+        .await
+    }
+
+    fn quotas(&self) -> Response<Quotas> {
+        Response::new(Quotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
+    }
+
+    /// Checks that the connected voters are a quorum without `member`.
+    fn check_repair(&self, member: u64) -> Result<(), ApiError> {
+        self.server.state().members.read().get(member).ok_or(ApiError::MemberNotFound)?;
+        if has_quorum_without(&self.server, member) { Ok(()) } else { Err(ApiError::TooManyDamaged) }
+    }
+}
+
+/// Counts the keys of a quota, and then the changes made meanwhile. So few are left for the apply thread.
+fn count_usage(store: &MvccStore, quota: &Quota) -> Read<QuotaChange> {
+    store.read_at(0, |view| {
+        let mut change = QuotaChange::count(quota.clone(), view)?;
+        if let Ok((newest, _)) = store.view_at(0) {
+            change.catch_up(&newest)?;
+        }
+        Ok(change)
+    })
+}
+
+#[tonic::async_trait]
+impl storage_server::Storage for StorageService {
+    async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
+        let (credentials, UsageRequest { prefix, depth }) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        self.read(&credentials, move |store| store.read_at(0, |view| usage_by_prefix(view, &prefix, depth as usize)))
+            .await
+            .map(Response::new)
+    }
+
+    async fn activity(&self, request: Request<ActivityRequest>) -> Result<Response<ActivityResponse>, Status> {
+        let (credentials, ActivityRequest { millis, depth }) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let end = self.server.clock().sleep(Duration::from_millis(millis.min(ACTIVITY_MILLIS_MAX).into()));
+        Ok(Response::new(self.server.activity().observe(depth as usize, end).await?))
+    }
+
+    async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
+        let (credentials, quota) = accept_request(&self.server, request)?;
+        let caller =
+            audited::check(&self.server, &credentials, || Change::plain("quota"), credentials.require_root(&self.server)).await?;
+        let change = match (quota.keys_max, quota.bytes_max) {
+            (0, 0) => QuotaChange { quota, counted_at: 0 },
+            _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
+        };
+        audited::propose(&self.server, &credentials, change, async |_: &QuotaChange| Ok(caller), Command::Quota).await??;
+        Ok(self.quotas())
+    }
+
+    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<Quotas>, Status> {
+        let (credentials, ListQuotasRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        self.server.linearizable().await?;
+        Ok(self.quotas())
+    }
+
+    async fn repair(&self, request: Request<RepairRequest>) -> Result<Response<RepairResponse>, Status> {
+        let (credentials, RepairRequest { member }) = accept_request(&self.server, request)?;
+        let check = async |_: &AlarmRequest| {
+            let caller = credentials.require_root(&self.server).await?;
+            self.check_repair(member)?;
+            Ok(caller)
+        };
+        let alarm = AlarmKind::RepairRequested.request(AlarmAction::Activate, member);
+        audited::propose(&self.server, &credentials, alarm, check, Command::Alarm).await??;
+        Ok(Response::new(RepairResponse {}))
+    }
+}

@@ -1,0 +1,39 @@
+//! Defragments the data directory of a member that does not run.
+
+use std::{path::Path, sync::Arc};
+
+use crate::core::{
+    server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
+    storage::{
+        backend::{BackendError, Durable},
+        data_dir::{DataDir, DataDirError, is_used},
+    },
+};
+
+/// Why a directory was not defragmented. Its data is unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0} is not a data directory of quorate")]
+    NoMember(String),
+    #[error(transparent)]
+    DataDir(#[from] DataDirError),
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+    #[error(transparent)]
+    Defragment(#[from] DefragmentError),
+}
+
+/// Returns the size of the state file before and after.
+pub fn defragment(data_dir: &Path) -> Result<(u64, u64), Error> {
+    if !is_used(data_dir) {
+        return Err(Error::NoMember(data_dir.display().to_string()));
+    }
+    let dir = Arc::new(DataDir::open(data_dir, None)?);
+    // Refuses a newer layout.
+    dir.identity()?;
+    let state = dir.open_state()?;
+    let before = state.sizes()?.allocated;
+    let mut running = Defragmentation::begin(state, dir.clone())?;
+    while !running.step(DEFRAGMENT_STEP_BYTES)? {}
+    Ok((before, running.install()?.sizes()?.allocated))
+}

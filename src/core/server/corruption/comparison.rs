@@ -1,0 +1,202 @@
+//! Compares the hashes of all members. A hash that a quorum has is right, whichever member leads.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
+
+use super::ServerHandle;
+use crate::core::{
+    peer::{HashLink, HashScope},
+    state::{alarm::AlarmKind, membership::quorum},
+    storage::backend::DAMAGE_REMEDY,
+};
+
+/// Revisions that a starting member compares, and how long it waits for their hashes.
+const REVISIONS_AT_START: i64 = 1000;
+const AT_START_WITHIN: Duration = Duration::from_millis(500);
+
+/// Returns the fault with which this member must stop, if the cluster has excluded it.
+pub fn exclusion(server: &ServerHandle) -> Option<String> {
+    let (alarms, own) = (server.state().alarms.read(), server.identity().member_id);
+    let reason = if alarms.has(AlarmKind::RepairRequested, own) {
+        "an operator has requested a repair"
+    } else {
+        "found data inconsistency with peers"
+    };
+    // After `--force-new-cluster`, no other copy is left.
+    (alarms.has(AlarmKind::Damaged, own) && !server.node().status().is_alone).then(|| format!("{reason}; {DAMAGE_REMEDY}"))
+}
+
+/// Whether the connected voters are a quorum without `member`.
+pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+    let voters: Vec<_> = server.members().iter().filter(|known| !known.is_learner).map(|voter| voter.id).collect();
+    let is_connected = |id| id == server.identity().member_id || server.transport().active_since(id).is_some();
+    voters.iter().filter(|id| **id != member && is_connected(**id)).count() >= quorum(voters.len())
+}
+
+/// Compares members.
+#[derive(Clone)]
+pub struct Comparison {
+    pub server: ServerHandle,
+    pub link: Arc<dyn HashLink>,
+}
+
+/// The result of a comparison.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    /// A quorum has the same hash.
+    Decided { agreeing: Vec<u64>, differing: Vec<u64> },
+    /// No hash can have a quorum.
+    NoMajority,
+    /// Too few members have answered.
+    Unknown,
+}
+
+#[derive(Clone, Copy)]
+struct Answer {
+    member: u64,
+    votes: bool,
+    hash: HashReply,
+}
+
+impl Comparison {
+    /// Compares the last changes before this member serves clients. Returns the fault if it differs.
+    pub async fn at_start(&self) -> Option<String> {
+        let scope = self.changes_after(self.server.store().current_revision() - REVISIONS_AT_START);
+        match self.server.clock().timeout(AT_START_WITHIN, self.compare(scope)).await {
+            Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity().member_id) => {
+                return Some(format!("found data inconsistency with peers; {DAMAGE_REMEDY}"));
+            }
+            Ok(Verdict::Decided { .. }) => tracing::info!("initial corruption checking passed; no corruption"),
+            _ => tracing::info!("initial corruption check skipped: no quorum of members has answered alike"),
+        }
+        None
+    }
+
+    /// Compares all data. Returns whether a quorum has the same as this member.
+    pub async fn is_confirmed(&self) -> bool {
+        let verdict = self.compare(HashScope::History(self.server.store().current_revision())).await;
+        matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity().member_id))
+    }
+
+    /// Compares new changes and compactions while this member leads. It never returns.
+    pub async fn run_incremental(self, interval: Duration) {
+        let store = self.server.store();
+        let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
+        let mut previous = checked;
+        loop {
+            self.server.clock().sleep(interval).await;
+            let (current, compact) = (store.current_revision(), store.compact_revision());
+            let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
+            // A new leader repeats the last interval, which its predecessor may have missed.
+            checked = if is_checked { current } else { previous };
+            previous = current;
+            if self.is_responsible() && compact != compaction {
+                tracing::info!(revision = compact, "starting compact hash check");
+                if self.check(HashScope::Compaction(compact)).await {
+                    tracing::info!(revision = compact, "successfully checked hash on whole cluster");
+                }
+                tracing::info!(revision = compact, "finished compaction hash check");
+                compaction = compact;
+            }
+        }
+    }
+
+    /// Compares all data while this member leads. It never returns.
+    pub async fn run_full(self, interval: Duration) {
+        tracing::info!(?interval, "enabled corruption checking");
+        loop {
+            self.server.clock().sleep(interval).await;
+            if self.is_responsible() {
+                let agree = self.check(HashScope::History(self.server.store().current_revision())).await;
+                tracing::info!(agree, "finished peer corruption check");
+            }
+        }
+    }
+
+    fn is_responsible(&self) -> bool {
+        self.server.is_leader() && !self.server.node().status().is_alone
+    }
+
+    fn changes_after(&self, revision: i64) -> HashScope {
+        let store = self.server.store();
+        HashScope::Changes { after: revision.max(store.compact_revision()).max(0), to: store.current_revision() }
+    }
+
+    /// Raises alarms for differences. Returns whether a quorum has answered, and all answers agree.
+    async fn check(&self, scope: HashScope) -> bool {
+        let (kind, members) = match self.compare(scope).await {
+            Verdict::Decided { differing, .. } => (AlarmKind::Damaged, differing),
+            Verdict::NoMajority => (AlarmKind::Corrupt, vec![0]),
+            Verdict::Unknown => return false,
+        };
+        let text = match scope {
+            HashScope::Compaction(_) => "Detected compaction hash mismatch",
+            _ => "found different hash values from remote peer",
+        };
+        for member in &members {
+            tracing::error!(member_id = format!("{member:x}"), ?scope, "{text}");
+            self.server.set_alarm(kind, AlarmAction::Activate, *member).await;
+        }
+        members.is_empty()
+    }
+
+    async fn compare(&self, scope: HashScope) -> Verdict {
+        let mut members = self.server.members();
+        let voters = members.iter().filter(|member| !member.is_learner).count();
+        members.retain(|member| !self.server.state().alarms.read().has(AlarmKind::Damaged, member.id));
+        let answers = join_all(members.into_iter().map(|member| self.ask(member.id, !member.is_learner, scope))).await;
+        judge(&answers.into_iter().flatten().collect::<Vec<_>>(), voters)
+    }
+
+    async fn ask(&self, member: u64, votes: bool, scope: HashScope) -> Option<Answer> {
+        let is_own = member == self.server.identity().member_id;
+        let hash = if is_own { self.server.hash_here(scope).await } else { self.link.hash(member, scope).await };
+        let hash = hash.inspect_err(|status| {
+            tracing::debug!(member_id = format!("{member:x}"), reason = status.message(), "no hash from a member")
+        });
+        Some(Answer { member, votes, hash: hash.ok()? })
+    }
+}
+
+fn judge(answers: &[Answer], voters: usize) -> Verdict {
+    let mut votes = BTreeMap::<_, usize>::new();
+    for Answer { hash, .. } in answers.iter().filter(|answer| answer.votes) {
+        *votes.entry((hash.compact_revision, hash.hash)).or_default() += 1;
+    }
+    let Some(((compact, hash), most)) = votes.into_iter().max_by_key(|(_, count)| *count) else { return Verdict::Unknown };
+    // Hashes with different compact revisions cannot be compared.
+    let differing = answers.iter().filter(|answer| answer.hash.compact_revision == compact && answer.hash.hash != hash);
+    if most >= quorum(voters) {
+        let agreeing = answers.iter().filter(|answer| answer.hash == HashReply { hash, compact_revision: compact });
+        let id = |answer: &Answer| answer.member;
+        Verdict::Decided { agreeing: agreeing.map(id).collect(), differing: differing.map(id).collect() }
+    } else if voters - differing.filter(|answer| answer.votes).count() < quorum(voters) {
+        Verdict::NoMajority
+    } else {
+        Verdict::Unknown
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_quorum_of_voters_decides() {
+        // Members 1 to 3 vote.
+        let verdict = |hashes: &[(u32, i64)]| {
+            let answer = |(member, &(hash, compact_revision))| Answer {
+                member,
+                votes: member <= 3,
+                hash: HashReply { hash, compact_revision },
+            };
+            judge(&(1..).zip(hashes).map(answer).collect::<Vec<_>>(), 3)
+        };
+        assert_eq!(verdict(&[(9, 0), (7, 0), (7, 0), (9, 0)]), Verdict::Decided { agreeing: vec![2, 3], differing: vec![1, 4] });
+        assert_eq!(verdict(&[(9, 5), (7, 0), (7, 0)]), Verdict::Decided { agreeing: vec![2, 3], differing: vec![] });
+        assert_eq!(verdict(&[(9, 0), (7, 0)]), Verdict::Unknown);
+        assert_eq!(verdict(&[(9, 0), (8, 0), (7, 0), (7, 0)]), Verdict::NoMajority);
+    }
+}

@@ -1,0 +1,21 @@
+//! Finds damaged data, and the member that has it.
+//!
+//! | check | finds | when |
+//! |---|---|---|
+//! | [`scrub`] | changed bytes in the state and the log | continuously, slowly |
+//! | [`comparison`] | members whose data differs | at start, periodically, after compactions |
+//! | [`initial_check`] | the same, in all data | at start, with the gate `InitialCorruptCheck` |
+//!
+//! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs` continues
+//! from there.
+
+mod comparison;
+mod hashes;
+mod initial_check;
+mod scrub;
+
+pub use comparison::{Comparison, exclusion, has_quorum_without};
+pub use initial_check::check_corruption;
+pub use scrub::spawn_scrubber;
+
+use super::ServerHandle;

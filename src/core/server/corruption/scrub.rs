@@ -1,0 +1,144 @@
+//! The scrub thread: reads all rows and log entries again and again, which verifies their checksums.
+//!
+//! So damage is found before a client needs the data, and while other members have a good copy.
+
+use std::{
+    io,
+    sync::{Arc, Weak},
+    thread::sleep,
+    time::Duration,
+};
+
+use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
+use tokio::runtime::Handle;
+
+use super::{ServerHandle, exclusion, has_quorum_without};
+use crate::core::{
+    background::spawn_background,
+    raft::{LogFault, LogStore},
+    state::alarm::AlarmKind,
+    storage::backend::{BackendError, DAMAGE_REMEDY, Table},
+};
+
+/// Bytes that are read at a time.
+const STEP_BYTES: usize = 1 << 20;
+/// After each step the thread pauses this many times as long. So it takes 3 % of a core or a disk.
+const PAUSE_FACTOR: u32 = 32;
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+const PAUSE_AFTER_PAGES_MAX: Duration = Duration::from_secs(20);
+
+/// Starts the thread. It pauses for `interval` before each pass, and ends when the log is closed.
+pub fn spawn_scrubber(server: ServerHandle, log: &Arc<dyn LogStore>, interval: Duration) -> io::Result<()> {
+    let scrubber = Scrubber { server, log: Arc::downgrade(log), runtime: Handle::current() };
+    spawn_background("scrub", move || {
+        while scrubber.log.strong_count() > 0 {
+            sleep(interval);
+            if let Err(fault) = scrubber.pass() {
+                return scrubber.server.report_fault(fault);
+            }
+        }
+    })
+}
+
+struct Scrubber {
+    server: ServerHandle,
+    log: Weak<dyn LogStore>,
+    runtime: Handle,
+}
+
+impl Scrubber {
+    fn pass(&self) -> Result<(), String> {
+        if let Err(fault) = self.check_log() {
+            if self.exclude_this_member() {
+                return Err(format!("{fault}; or {DAMAGE_REMEDY}"));
+            }
+            tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it, but may not start again; save a snapshot");
+        }
+        match Table::ALL.into_iter().try_for_each(|table| self.check_table(table)).and_then(|()| self.check_pages()) {
+            Ok(()) => self.server.metrics().scrub_passes.inc(),
+            Err(error) if error.is_damage() => return Err(error.to_string()),
+            Err(error) => tracing::warn!(%error, "the checksums of the state were not verified"),
+        }
+        Ok(())
+    }
+
+    /// Raises this member's alarm if the others can continue without it. Returns whether it is raised.
+    fn exclude_this_member(&self) -> bool {
+        let own = self.server.identity().member_id;
+        if has_quorum_without(&self.server, own) {
+            self.runtime.block_on(self.server.set_alarm(AlarmKind::Damaged, AlarmAction::Activate, own));
+        }
+        exclusion(&self.server).is_some()
+    }
+
+    /// Finds rows that damaged pages hide.
+    fn check_pages(&self) -> Result<(), BackendError> {
+        let (began, durable) = (self.server.clock().now(), Arc::clone(&self.server.store().backend().state().durable));
+        durable.check_pages()?;
+        drop(durable);
+        sleep(((self.server.clock().now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
+        Ok(())
+    }
+
+    fn paced<T>(&self, step: impl FnOnce() -> T) -> T {
+        let began = self.server.clock().now();
+        let result = step();
+        sleep(((self.server.clock().now() - began) * PAUSE_FACTOR).min(PAUSE_MAX));
+        result
+    }
+
+    fn check_table(&self, table: Table) -> Result<(), BackendError> {
+        // Later rows belong to the next pass. This one might never end otherwise.
+        let last = self.server.store().backend().state().durable.read()?.last(table)?.map(|(key, _)| key.to_vec());
+        let (Some(last), mut after) = (last, Vec::new()) else { return Ok(()) };
+        while after < last && self.paced(|| self.check_rows(table, &mut after))? {}
+        Ok(())
+    }
+
+    /// Checks the next rows and their order. Returns whether there may be more.
+    fn check_rows(&self, table: Table, after: &mut Vec<u8>) -> Result<bool, BackendError> {
+        let disk = self.server.store().backend().state().durable.read()?;
+        let (mut bytes, mut previous) = (0, None);
+        for row in disk.scan(table, after)? {
+            let (key, value) = row?;
+            if previous.replace(key).is_some_and(|previous| previous >= key) {
+                return Err(BackendError::Damaged { table: table.name(), key: key.to_vec() });
+            }
+            bytes += key.len() + value.len();
+            if bytes >= STEP_BYTES && key > after.as_slice() {
+                key.clone_into(after);
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Checks the applied entries. Later ones may be replaced while they are read.
+    fn check_log(&self) -> Result<(), LogFault> {
+        let (mut next, end) = (0, self.server.progress().index() + 1);
+        while next < end {
+            match self.paced(|| self.check_entries(next, end)) {
+                Ok(following) => next = following,
+                Err((first, fault)) => {
+                    // The log may have been cut during the read. Damage shows again at the same entry.
+                    sleep(PAUSE_MAX);
+                    let is_damage =
+                        matches!(self.check_entries(next, end), Err((again, LogFault::Corrupt { .. })) if again == first);
+                    return if is_damage { Err(fault) } else { Ok(()) };
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the index after the checked entries. An error has the index at which the read began.
+    fn check_entries(&self, from: u64, end: u64) -> Result<u64, (u64, LogFault)> {
+        let Some(log) = self.log.upgrade() else { return Ok(end) };
+        let state = log.state().map_err(|fault| (from, fault))?;
+        let (low, high) = (from.max(state.start.index + 1), end.min(state.last.index + 1));
+        if low >= high {
+            return Ok(end);
+        }
+        Ok(low + log.entries(low, high, STEP_BYTES as u64).map_err(|fault| (low, fault))?.len() as u64)
+    }
+}

@@ -1,0 +1,119 @@
+//! Repairs a damaged member: it replaces its state and log by a snapshot, and keeps its id.
+//!
+//! 1. A member that finds damage stops, marks its directory and starts again.
+//! 2. With the mark it opens no ports. It asks another member to raise its alarm, and waits.
+//! 3. After `quorate member repair`, or with `--auto-repair`, it fetches a snapshot.
+//! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a crash
+//!    before that, it repeats from step 2.
+//!
+//! The member forgets its votes and the entries that it has confirmed. That is safe, because the
+//! snapshot contains an entry that a quorum has committed *after the member stopped*:
+//!
+//! - Each entry that the member has confirmed is before that entry, or can never be committed.
+//! - A candidate that got its vote lacks that entry, so it cannot win with that vote any more.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{ServeError, directories::open_directories, tls_files::MemberTls};
+use crate::core::{
+    clock::now,
+    config::ServerConfig,
+    peer::{Ids, RepairClient},
+    raft::{LogFault, start_after_repair},
+    server::NewStateFile,
+    state::apply::read_applied,
+    storage::{
+        backend::{DAMAGE_REMEDY, Table},
+        data_dir::{
+            DataDir,
+            notes::{self, LastRun},
+        },
+        wal::EngineLog,
+    },
+};
+
+/// Pause between two questions whether the repair may begin.
+const ASK_INTERVAL: Duration = Duration::from_millis(500);
+/// A damaged member exits if all its attempts have failed for this time.
+const FAILING_MAX: Duration = Duration::from_secs(15);
+
+/// Marks the directory if the member has stopped because of damage, and other members exist.
+pub fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
+    let reason = error.to_string();
+    let is_damage = reason.contains(DAMAGE_REMEDY) || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
+    if !is_damage || matches!(error, ServeError::NotRepaired { .. }) || LastRun::read(&config.data_dir).peers.is_empty() {
+        return error;
+    }
+    match notes::mark_damaged(&config.data_dir, &reason) {
+        Ok(()) => ServeError::Damaged(reason),
+        Err(failure) => {
+            tracing::error!(%failure, "the data directory was not marked as damaged");
+            error
+        }
+    }
+}
+
+/// Returns when the directory is not marked as damaged, or is repaired.
+pub async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) -> Result<(), ServeError> {
+    let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
+    let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
+    let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
+    dir.remove_unused_states()?;
+    let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
+    let directories = open_directories(&dir, ids.member_id)?.announced();
+    tracing::error!(
+        reason,
+        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`",
+        ids.member_id
+    );
+
+    let peers = LastRun::read(&config.data_dir).peers;
+    let mut repair = Repair { dir, own: ids.member_id, is_allowed: config.auto_repair };
+    let (mut answered, mut failure) = (now(), "no other member is known".to_owned());
+    while now() - answered < FAILING_MAX {
+        for peer in peers.iter().flat_map(|(id, urls)| urls.iter().map(|url| (*id, url.as_str()))) {
+            let attempt =
+                async { repair.attempt(RepairClient::new(ids, peer, tls.peer_calls.as_ref(), directories.clone())?).await };
+            match attempt.await {
+                Ok(true) => return Ok(notes::mark_repaired(&config.data_dir)?),
+                Ok(false) => answered = now(),
+                Err(error) => failure = format!("{}: {error}", peer.1),
+            }
+        }
+        tokio::time::sleep(ASK_INTERVAL).await;
+    }
+    Err(ServeError::NotRepaired { reason, failure })
+}
+
+struct Repair {
+    dir: Arc<DataDir>,
+    own: u64,
+    is_allowed: bool,
+}
+
+impl Repair {
+    /// Reports the damage to one member, and repairs from it if that is allowed. Returns whether it did.
+    async fn attempt(&mut self, mut peer: RepairClient) -> Result<bool, String> {
+        self.is_allowed |= peer.report(false).await?;
+        if !self.is_allowed {
+            return Ok(false);
+        }
+        tracing::info!("fetching a snapshot to repair this member");
+        let (file, state) = NewStateFile::create(Arc::clone(&self.dir) as _).map_err(text)?;
+        peer.fetch(|table, rows| {
+            let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
+            state.commit(&mut |batch| rows.iter().try_for_each(|(key, value)| batch.append(table, key, value))).map_err(text)
+        })
+        .await?;
+        let applied = read_applied(&*state.read().map_err(text)?).map_err(text)?;
+        file.install().map_err(text)?;
+        EngineLog::recreate(self.dir.log()).and_then(|log| start_after_repair(&log, &applied, self.own)).map_err(text)?;
+        peer.report(true).await?;
+        tracing::info!(index = applied.index, "this member is repaired");
+        Ok(true)
+    }
+}
+
+fn text(error: impl ToString) -> String {
+    error.to_string()
+}

@@ -1,0 +1,88 @@
+//! Checks a member's data before it serves clients, and starts the jobs that look after it afterwards.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use super::ServeError;
+use crate::core::{
+    config::ServerConfig,
+    peer::Outbox,
+    server::{
+        ServerHandle,
+        corruption::{Comparison, check_corruption, exclusion},
+        run_nospace_recovery, run_space_warnings,
+    },
+    storage::{backend::Backend, data_dir::notes::LastRun},
+};
+
+/// How often the member checks whether it was excluded, and whether its peers have changed.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Refuses a quota that was lowered below the stored data. A member that has filled its quota may start.
+pub fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
+    let in_use = backend.state().durable.sizes()?.in_use;
+    // Without a sign, "no limit" is above all quotas.
+    let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
+    if quota.cast_unsigned() < before.min(in_use) { Err(ServeError::QuotaBelowData { quota, in_use }) } else { Ok(()) }
+}
+
+/// Checks a member that has caught up, and starts its jobs.
+///
+/// # Errors
+/// The fault with which the member must stop.
+pub async fn start(config: &ServerConfig, server: &ServerHandle, outbox: Arc<Outbox>, is_restart: bool) -> Result<(), String> {
+    let saved = last_run(server);
+    save(config.data_dir.clone(), server).await;
+    exclusion(server).map_or(Ok(()), Err)?;
+    let comparison = Comparison { server: server.clone(), link: outbox };
+    if is_restart && config.initial_corrupt_check {
+        tracing::info!("starting initial corruption check");
+        if let Err(difference) = check_corruption(server, &*comparison.link).await
+            && !comparison.is_confirmed().await
+        {
+            return Err(difference.to_string());
+        }
+        tracing::info!("initial corruption checking passed; no corruption");
+    } else if is_restart && config.hash_check_interval.is_some() && !saved.peers.is_empty() {
+        tracing::info!("starting initial corruption check");
+        comparison.at_start().await.map_or(Ok(()), Err)?;
+    }
+    if let Some(interval) = config.hash_check_interval {
+        // Twice, so that a difference is found within the interval.
+        tokio::spawn(comparison.clone().run_incremental(interval / 2));
+    }
+    if !config.corrupt_check_interval.is_zero() {
+        tokio::spawn(comparison.run_full(config.corrupt_check_interval));
+    }
+    if config.auto_disarm_nospace {
+        tokio::spawn(run_nospace_recovery(server.clone()));
+    }
+    tokio::spawn(run_space_warnings(server.clone()));
+    tokio::spawn(follow_cluster(config.data_dir.clone(), server.clone(), saved));
+    Ok(())
+}
+
+/// Saves the peers when they change, and stops the member when it is excluded.
+async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: LastRun) {
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if saved != last_run(&server) {
+            saved = last_run(&server);
+            save(data_dir.clone(), &server).await;
+        }
+        if let Some(fault) = exclusion(&server) {
+            return server.report_fault(fault);
+        }
+    }
+}
+
+fn last_run(server: &ServerHandle) -> LastRun {
+    let others = server.members().into_iter().filter(|member| member.id != server.identity().member_id);
+    LastRun { peers: others.map(|member| (member.id, member.peer_urls)).collect(), quota_bytes: server.limits().quota_bytes }
+}
+
+async fn save(data_dir: PathBuf, server: &ServerHandle) {
+    let facts = last_run(server);
+    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || facts.write(&data_dir)).await {
+        tracing::warn!(%error, "the list of peers was not saved; a repair of this member may not find them");
+    }
+}

@@ -1,0 +1,182 @@
+//! Quotas for prefixes: limits for the number of current keys, and the bytes of their names and values.
+//!
+//! The usage is replicated with each quota and updated by each write, so all members refuse the same
+//! writes. The proposing member counts the existing keys, because that may take seconds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_proto::storage::Quota;
+
+use super::{
+    mvcc::{MvccStore, Revision, RevisionChanges, View, key_in},
+    refusal::{QuotaRefusal, Refusal},
+};
+use crate::core::{
+    key_range::KeyRange,
+    storage::backend::{BackendError, DurableRead, Result, Table},
+};
+
+/// Each written key is compared with all quotas.
+const QUOTAS_MAX: usize = 256;
+const PREFIX_BYTES_MAX: usize = 256;
+
+/// The command that sets a quota, or removes it if it has no limits.
+#[derive(Clone, PartialEq, Message)]
+pub struct QuotaChange {
+    #[prost(message, required, tag = "1")]
+    pub quota: Quota,
+    /// The revision of the usage in `quota`.
+    #[prost(int64, tag = "2")]
+    pub counted_at: i64,
+}
+
+impl QuotaChange {
+    /// Counts the keys of a quota in `view`.
+    pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
+        (quota.keys, quota.bytes) = (0, 0);
+        let mut scan = view.scan(&KeyRange::From(quota.prefix.clone()))?;
+        while let Some((key, found)) = scan.next_key(view.upper())?
+            && key.starts_with(&quota.prefix)
+        {
+            add(&mut quota, &key, None, Some(view.value_bytes(&found)?));
+        }
+        Ok(Self { quota, counted_at: view.upper().main })
+    }
+
+    /// Adds the changes up to the revision of `view`. `counted_at` must not be compacted.
+    pub fn catch_up(&mut self, view: &View) -> Result<()> {
+        let mut changed = BTreeSet::new();
+        view.records(Revision::new(self.counted_at + 1, 0), |_, _, record| {
+            changed.extend(key_in(record).filter(|key| key.starts_with(&self.quota.prefix)).map(Bytes::copy_from_slice));
+            Ok(true)
+        })?;
+        let now = view.upper().main;
+        for key in changed {
+            add(&mut self.quota, &key, size_at(view, &key, self.counted_at)?, size_at(view, &key, now)?);
+        }
+        self.counted_at = now;
+        Ok(())
+    }
+}
+
+/// Keys that a command will write, with the sizes of their values. `None` deletes a key.
+pub type PlannedWrites = BTreeMap<Bytes, Option<usize>>;
+
+/// The quotas by their prefixes.
+#[derive(Default)]
+pub struct Quotas(BTreeMap<Bytes, Quota>);
+
+impl Quotas {
+    pub fn load(disk: &dyn DurableRead) -> Result<Self> {
+        let mut quotas = BTreeMap::new();
+        for row in disk.scan(Table::Quota, &[])? {
+            let (key, value) = row?;
+            let quota =
+                Quota::decode(value).map_err(|_| BackendError::Damaged { table: Table::Quota.name(), key: key.to_vec() })?;
+            quotas.insert(quota.prefix.clone(), quota);
+        }
+        Ok(Self(quotas))
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Quota> {
+        self.0.values()
+    }
+
+    /// Sets or removes a quota.
+    pub fn change(&mut self, mut change: QuotaChange, store: &MvccStore) -> Result<std::result::Result<(), Refusal>> {
+        let state = store.backend().state();
+        let prefix = Bytes::copy_from_slice(&change.quota.prefix);
+        if (change.quota.keys_max, change.quota.bytes_max) == (0, 0) {
+            let removed = self.0.remove(&prefix).map(|_| state.active.delete_small(Table::Quota, &prefix));
+            return Ok(removed.ok_or(QuotaRefusal::NotFound.into()));
+        }
+        if change.counted_at < store.compact_revision() {
+            return Ok(Err(Refusal::Compacted));
+        }
+        change.catch_up(&View::new(state.clone(), store.current_revision()))?;
+        let quota = Quota { prefix: prefix.clone(), ..change.quota };
+        if let Err(refusal) = self.check_setting(&quota) {
+            return Ok(Err(refusal.into()));
+        }
+        state.active.put_small(Table::Quota, &prefix, &quota.encode_to_vec());
+        self.0.insert(prefix, quota);
+        Ok(Ok(()))
+    }
+
+    fn check_setting(&self, quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
+        let is_new = !self.0.contains_key(&quota.prefix);
+        if !(1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len()) || is_new && self.0.len() >= QUOTAS_MAX {
+            return Err(QuotaRefusal::Invalid);
+        }
+        if is_new && quota.keys == 0 {
+            return Err(QuotaRefusal::UnknownPrefix);
+        }
+        check_limits(quota).map_err(|_| QuotaRefusal::BelowUsage)
+    }
+
+    /// Checks that writes fit into the quotas. `plan` is called only if there are quotas.
+    pub fn check(&self, store: &MvccStore, plan: impl FnOnce() -> PlannedWrites) -> Result<std::result::Result<(), Refusal>> {
+        if self.0.is_empty() {
+            return Ok(Ok(()));
+        }
+        let view = View::new(store.backend().state(), store.current_revision());
+        let mut after = BTreeMap::new();
+        for (key, size) in plan().into_iter().filter(|(key, _)| self.covering(key).next().is_some()) {
+            let before = size_at(&view, &key, view.upper().main)?;
+            for quota in self.covering(&key) {
+                add(after.entry(quota.prefix.clone()).or_insert_with(|| quota.clone()), &key, before, size);
+            }
+        }
+        Ok(after.values().try_for_each(check_limits).map_err(Refusal::from))
+    }
+
+    /// Updates the usage after the newest revision was written.
+    pub fn record(&mut self, store: &MvccStore, RevisionChanges { revision, changes }: &RevisionChanges) -> Result<()> {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let state = store.backend().state();
+        let view = View::new(state.clone(), *revision);
+        let keys: BTreeSet<_> =
+            changes.iter().map(|change| &change.key).filter(|key| self.covering(key).next().is_some()).collect();
+        let mut changed = BTreeSet::new();
+        for key in keys {
+            let (before, after) = (size_at(&view, key, revision - 1)?, size_at(&view, key, *revision)?);
+            for quota in self.0.values_mut().filter(|quota| key.starts_with(&quota.prefix)) {
+                add(quota, key, before, after);
+                changed.insert(quota.prefix.clone());
+            }
+        }
+        changed.iter().for_each(|prefix| state.active.put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec()));
+        Ok(())
+    }
+
+    fn covering(&self, key: &[u8]) -> impl Iterator<Item = &Quota> {
+        self.iter().filter(|quota| key.starts_with(&quota.prefix))
+    }
+}
+
+fn check_limits(quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
+    if quota.keys_max != 0 && quota.keys > quota.keys_max {
+        Err(QuotaRefusal::TooManyKeys)
+    } else if quota.bytes_max != 0 && quota.bytes > quota.bytes_max {
+        Err(QuotaRefusal::TooManyBytes)
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the size of a key's value at a main revision. `None` if the key does not exist.
+fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
+    let found = view.newest_at(key, Revision::new(main, u32::MAX))?.filter(|found| !found.version.tombstone);
+    found.map(|found| view.value_bytes(&found)).transpose()
+}
+
+/// Adds the change of one key to the usage.
+fn add(quota: &mut Quota, key: &[u8], before: Option<usize>, after: Option<usize>) {
+    let bytes = |size: Option<usize>| size.map_or(0, |size| (key.len() + size) as i64);
+    quota.keys += i64::from(after.is_some()) - i64::from(before.is_some());
+    quota.bytes += bytes(after) - bytes(before);
+}

@@ -1,0 +1,47 @@
+//! Compression and defragmentation make the file smaller, and change nothing that clients see.
+
+use super::{WITHIN, compact_all, put_op, run, txn};
+use crate::common::{Clients, Cluster, range_all};
+
+async fn write_objects(clients: &mut Clients, batches: std::ops::Range<usize>) {
+    let template: Vec<_> = (0..80).map(|field| format!("field{}: {}", field * 7919, field * field)).collect();
+    for batch in batches {
+        let object = |at| {
+            put_op(
+                format!("{}/{at}{}", batch % 30, "k".repeat(if at == 7 { 600 } else { 0 })),
+                format!("{batch}{}{at}", template.join("\n")),
+            )
+        };
+        txn(clients, (0..100).map(object)).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn compressed_member_answers_like_a_plain_one() {
+    let mut results = Vec::new();
+    for flag in ["--compression=false", "--compression=true"] {
+        let mut cluster = Cluster::start(1, &[flag]).await;
+        let mut clients = cluster.clients().await;
+        write_objects(&mut clients, 0..30).await;
+        compact_all(&mut clients).await;
+        tokio::join!(write_objects(&mut clients, 30..50), run(&cluster, "defrag")).1.unwrap();
+        compact_all(&mut clients).await;
+        let before = clients.status().await.unwrap().db_size;
+
+        let offline = format!("defrag --data-dir={}", cluster.members[0].data_dir.display());
+        assert!(run(&cluster, &offline).await.unwrap_err().contains("used by another process"));
+        cluster.members[0].terminate(WITHIN).await;
+        run(&cluster, &offline).await.unwrap();
+        cluster.members[0].restart().await;
+        let mut clients = cluster.clients().await;
+        let size = clients.status().await.unwrap().db_size;
+        assert!(size < before, "{before} bytes before, {size} after");
+
+        let (file, hash) = (cluster.dir().join("backup.db"), clients.hash_kv(0).await.unwrap().hash);
+        run(&cluster, &format!("snapshot save {}", file.display())).await.unwrap();
+        assert!(run(&cluster, &format!("snapshot hashkv {}", file.display())).await.unwrap().contains(&hash.to_string()));
+        results.push((size, (hash, range_all(&mut clients).await.unwrap().kvs)));
+    }
+    assert!(results[0].1 == results[1].1, "the answers differ");
+    assert!(results[1].0 < results[0].0 / 3, "{} bytes plain, {} compressed", results[0].0, results[1].0);
+}

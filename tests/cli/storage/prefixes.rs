@@ -1,0 +1,79 @@
+//! `du`, `top` and `quota`.
+
+use serde_json::Value;
+
+use super::{WITHIN, compact_all, delete_op, put_op, run, txn};
+use crate::common::{Cluster, put, range_all};
+
+#[tokio::test]
+async fn du_counts_keys_and_versions_by_path() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    for (key, value) in
+        [("/a/x/1", "old"), ("/a/x/1", "v"), ("/a/y", "vv"), ("/b/1", ""), (&format!("/c/{}", "k".repeat(597)), "v")]
+    {
+        put(&mut clients, key, value).await;
+    }
+    txn(&mut clients, [delete_op("/b/1")]).await.unwrap();
+    let rows = async |line| run(&cluster, line).await.unwrap().lines().skip(1).map(str::to_owned).collect::<Vec<_>>();
+    assert_eq!(rows("du -o csv").await, ["/c/,1,601,1,601", "/a/,2,13,3,22", "/b/,0,0,2,8", "(total),3,614,6,631"]);
+    compact_all(&mut clients).await;
+    assert_eq!(rows("du /a/ -o csv").await, ["/a/x/,1,7,1,7", "/a/,1,6,1,6", "(total),2,13,2,13"]);
+}
+
+#[tokio::test]
+async fn top_shows_the_busy_prefix_and_client() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let load = async {
+        loop {
+            put(&mut clients, "/busy/a/key", "v").await;
+        }
+    };
+    let shown = tokio::select! { shown = run(&cluster, "top --count=2 -o csv") => shown.unwrap(), never = load => never };
+    assert!(shown.contains("prefix,/busy/a/,0,") && shown.contains("client,127.0.0.1:"), "{shown}");
+}
+
+#[tokio::test]
+async fn quota_refuses_growth_and_impossible_settings() {
+    let cluster = Cluster::single().await;
+    let refused = async |line, text| {
+        let error = run(&cluster, line).await.unwrap_err();
+        assert!(error.contains(text), "{line}: {error}");
+    };
+    let mut clients = cluster.clients().await;
+    refused("quota set /a/ --keys=2", "no key has this prefix").await;
+    txn(&mut clients, [put_op("/a/1", "v"), put_op("/a/2", "v")]).await.unwrap();
+    refused("quota set /a/ --keys=1", "uses more than this quota").await;
+    run(&cluster, "quota set /a/ --keys=2 --bytes=12B").await.unwrap();
+    refused("put /a/3 v", "too many keys").await;
+    refused("put /a/1 vvvv", "too many bytes").await;
+    txn(&mut clients, [put_op("/a/3", "vvv"), delete_op("/a/1"), put_op("/b", "other")]).await.unwrap();
+    run(&cluster, "quota remove /a/").await.unwrap();
+    refused("quota remove /a/", "has no quota").await;
+    run(&cluster, "put /a/4 v").await.unwrap();
+}
+
+#[tokio::test]
+async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
+    let mut cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "k", "").await;
+    let mut rounds = 0..;
+    let mut write = async || {
+        let round = rounds.next().unwrap();
+        txn(&mut clients, [put_op(format!("k{}", round % 23), vec![0; round % 41]), delete_op(format!("k{}", (round + 5) % 23))])
+            .await
+            .unwrap();
+    };
+    tokio::select! { set = run(&cluster, "quota set k --bytes=1MB") => set.unwrap(), never = async { loop { write().await; } } => never };
+    write().await;
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+    cluster.members[0].terminate(WITHIN).await;
+    cluster.members[0].restart().await;
+    let kvs = range_all(&mut cluster.clients().await).await.unwrap().kvs;
+    let quota: Value = serde_json::from_str(&run(&cluster, "quota list -o ndjson").await.unwrap()).unwrap();
+    assert_eq!(quota["keys"], kvs.len());
+    assert_eq!(quota["bytes"], kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>());
+}

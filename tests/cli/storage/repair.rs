@@ -1,0 +1,141 @@
+//! One member of three is damaged: it gets the alarm, the others continue, and a repair heals it.
+
+use std::{fs, os::unix::fs::FileExt, path::Path};
+
+use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest};
+
+use super::{WITHIN, alarms, compact_all, put_op, run, txn};
+use crate::{
+    common::{Clients, Cluster, put, range_all, wait_for, wait_until},
+    lifecycle::corruption::corrupt_value,
+};
+
+const VALUE: &str = "a value that is easy to find";
+const OFTEN: &str = "--compact-hash-check-time=400ms";
+
+/// Changes one bit wherever the files in `dir` have these bytes. Returns whether any has them.
+fn flip_bit(dir: &Path, bytes: &[u8]) -> bool {
+    let mut is_found = false;
+    for path in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
+        for (at, _) in fs::read(&path).unwrap().windows(bytes.len()).enumerate().filter(|(_, window)| *window == bytes) {
+            fs::File::options().write(true).open(&path).unwrap().write_all_at(&[bytes[0] ^ 1], at as u64).unwrap();
+            is_found = true;
+        }
+    }
+    is_found
+}
+
+async fn member_id(cluster: &Cluster, at: usize) -> u64 {
+    Clients::to(&cluster.members[at].endpoint()).await.status().await.unwrap().header.unwrap().member_id
+}
+
+/// Waits until a member serves again. Its first answer must be right.
+async fn assert_healed(cluster: &Cluster, at: usize) {
+    let read = async || range_all(&mut Clients::try_to(&cluster.members[at].endpoint()).await?).await.ok();
+    assert_eq!(wait_for(WITHIN, "the member serves again", read).await.kvs[0].value, VALUE);
+}
+
+async fn repair_after_alarm(cluster: &Cluster, at: usize, id: u64) {
+    let mut other = Clients::to(&cluster.members[(at + 1) % 3].endpoint()).await;
+    let raised = wait_for(WITHIN, "an alarm", async || alarms(&mut other).await.filter(|raised| !raised.is_empty())).await;
+    assert_eq!(raised, [(AlarmType::Corrupt, id)]);
+    wait_until(WITHIN, "the member is excluded", async || {
+        cluster.members[at].log_text().contains("serves nothing until it is repaired")
+    })
+    .await;
+    wait_until(WITHIN, "the others have a leader", async || txn(&mut other, [put_op("later", "")]).await.is_ok()).await;
+    let second = format!("member repair {}", cluster.members[(at + 1) % 3].name);
+    assert!(run(cluster, &second).await.unwrap_err().contains("needs a quorum"));
+    assert_eq!(run(cluster, &format!("member repair {id:x}")).await, Ok(format!("Member {id:x} is repaired\n")));
+    assert_healed(cluster, at).await;
+}
+
+#[tokio::test]
+async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
+    let cluster = Cluster::start(3, &[OFTEN]).await;
+    let at = cluster.leader().await;
+    let (id, mut clients) = (member_id(&cluster, at).await, Clients::to(&cluster.members[at].endpoint()).await);
+    put(&mut clients, "key", VALUE).await;
+    compact_all(&mut clients).await;
+    assert!(flip_bit(&cluster.members[at].data_dir.join("state"), VALUE.as_bytes()));
+    repair_after_alarm(&cluster, at, id).await;
+}
+
+#[tokio::test]
+async fn flipped_bit_in_the_log_is_repaired_automatically() {
+    let mut cluster = Cluster::start(3, &[OFTEN, "--auto-repair"]).await;
+    put(&mut cluster.clients().await, "key", VALUE).await;
+    wait_until(WITHIN, "the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("log"), VALUE.as_bytes()))
+        .await;
+    wait_until(WITHIN, "a repair", async || cluster.members[1].log_text().contains("this member is repaired")).await;
+    assert_healed(&cluster, 1).await;
+    // It counts for the quorum again.
+    cluster.members[0].kill();
+    assert_healed(&cluster, 2).await;
+}
+
+#[tokio::test]
+async fn different_data_with_valid_checksums_is_found_after_a_compaction() {
+    let mut cluster = Cluster::start(3, &[OFTEN]).await;
+    let (id, mut clients) = (member_id(&cluster, 0).await, cluster.clients().await);
+    put(&mut clients, "key", VALUE).await;
+    compact_all(&mut clients).await;
+    cluster.members[0].terminate(WITHIN).await;
+    corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
+    cluster.members[0].restart().await;
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    put(&mut clients, "next", "").await;
+    compact_all(&mut clients).await;
+    repair_after_alarm(&cluster, 0, id).await;
+}
+
+/// Regression: the search passed the damaged row of the index, and the key seemed not to exist.
+#[tokio::test]
+async fn damaged_key_in_the_index_is_an_error() {
+    let cluster = Cluster::start(1, &["--feature-gates=CompactHashCheck=false"]).await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", VALUE).await;
+    compact_all(&mut clients).await;
+    assert!(flip_bit(&cluster.members[0].data_dir.join("state"), b"key\0\x01"));
+    let error = run(&cluster, "get key").await.unwrap_err();
+    assert!(error.contains("damaged row in table index"), "{error}");
+}
+
+/// Regression: the repair copied wrong data, which then outvoted the last right copy.
+#[tokio::test]
+async fn repair_is_not_served_while_the_other_members_differ() {
+    let mut cluster = Cluster::start(3, &["--feature-gates=CompactHashCheck=false"]).await;
+    put(&mut cluster.clients().await, "key", VALUE).await;
+    cluster.members[0].terminate(WITHIN).await;
+    corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
+    cluster.members[0].restart().await;
+    cluster.members[2].terminate(WITHIN).await;
+    fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
+    cluster.members[2].add_flags(&["--auto-repair"]);
+    cluster.members[2].start();
+    assert!(cluster.members[2].ready().await.unwrap_err().contains("no quorum has the same data"));
+}
+
+/// Regression: the repaired member removed all others.
+#[tokio::test]
+async fn repair_ignores_force_new_cluster() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    cluster.members[2].terminate(WITHIN).await;
+    fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
+    cluster.members[2].add_flags(&["--auto-repair", "--force-new-cluster"]);
+    cluster.members[2].restart().await;
+    let list = Clients::to(&cluster.members[2].endpoint()).await.cluster.member_list(MemberListRequest::default()).await;
+    assert_eq!(list.unwrap().into_inner().members.len(), 3);
+}
+
+/// Regression: the member stopped, and the cluster lost its quorum although all states were intact.
+#[tokio::test]
+async fn damaged_applied_entry_does_not_end_the_quorum() {
+    let cluster = Cluster::start(2, &[OFTEN]).await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", VALUE).await;
+    put(&mut clients, "next", "").await;
+    assert!(flip_bit(&cluster.members[0].data_dir.join("log"), VALUE.as_bytes()));
+    wait_until(WITHIN, "an error", async || cluster.members[0].log_text().contains("the quorum needs it")).await;
+    put(&mut clients, "last", "").await;
+}
