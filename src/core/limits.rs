@@ -77,6 +77,9 @@ pub const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.1";
+/// The version that members report to each other. Builds without the suffix do not know quotas for
+/// prefixes, downgrades and repairs.
+pub const PEER_VERSION: &str = "3.7.1+2";
 /// Cluster version and storage version that this server reports.
 pub const CLUSTER_VERSION: &str = "3.7.0";
 

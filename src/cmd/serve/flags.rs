@@ -319,7 +319,7 @@ const BEHAVIOUR: &[Flag] = &[
         "Compare the members' new changes and compactions within this time",
     ),
     Flag::new("auto-repair", Kind::Bool, "false", "Replace damaged data by that of the other members, without an operator"),
-    Flag::new("auto-disarm-nospace", Kind::Bool, "true", "Disarm the NOSPACE alarm when a compaction has made space"),
+    Flag::new("auto-disarm-nospace", Kind::Bool, "true", "Disarm the NOSPACE alarm when there is space again"),
     Flag::new("compression", Kind::Bool, "true", "Compress new values on disk if that saves a third"),
     Flag::new(
         "compaction-batch-limit",

@@ -8,7 +8,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{audited, credentials::RequestCredentials, error::ApiError, header};
+use super::{audited, credentials::RequestCredentials, error::ApiError, header, storage::check_upgraded};
 use crate::core::{security::audit::Change, server::ServerHandle, state::apply::Command};
 
 /// Serves `Downgrade`.
@@ -36,6 +36,7 @@ pub async fn downgrade(
             .then(|| DowngradeInfoSetRequest { enabled: true, ver: format!("{major}.{}.0", target.1) })
     };
     if let Some(change) = change {
+        check_upgraded(server)?;
         audited::propose(server, credentials, change, async |_: &DowngradeInfoSetRequest| Ok(caller), Command::Downgrade)
             .await??;
     }

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use quorate_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request};
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
+};
 use tonic::Status;
 
 use super::error::{ApiError, read_fault};
 use crate::core::{
     server::{ServerHandle, Space},
-    state::alarm::AlarmKind,
+    state::{alarm::AlarmKind, apply::Command},
 };
 
 /// Pause before a flush that a write waits for.
@@ -42,7 +44,11 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
                 server.clock().sleep(FLUSH_PAUSE).await;
                 server.flush_applied().await?;
             }
-            Space::DiskFull => return Err(ApiError::NoSpace.into()),
+            Space::DiskFull => {
+                // The log may hold the space. It is cut only together with a new entry.
+                server.propose(Command::Alarm(AlarmRequest::default())).await??;
+                return Err(ApiError::NoSpace.into());
+            }
             Space::QuotaFull => {
                 if !server.state().alarms.read().has(AlarmKind::NoSpace, own) {
                     server.set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own).await;

@@ -76,6 +76,17 @@ impl StorageService {
     }
 }
 
+/// Refuses a command that a member of an earlier build would stop at, or ignore.
+pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
+    let is_old = |id| server.transport().version_of(id).is_some_and(|version| !version.contains('+'));
+    match server.members().iter().find(|member| is_old(member.id)) {
+        Some(old) => {
+            Err(Status::failed_precondition(format!("quorate: member {:x} runs an earlier build; upgrade it first", old.id)))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Counts the keys of a quota, and then the changes made meanwhile. So few are left for the apply thread.
 fn count_usage(store: &MvccStore, quota: &Quota) -> Read<QuotaChange> {
     store.read_at(0, |view| {
@@ -108,6 +119,7 @@ impl storage_server::Storage for StorageService {
         let (credentials, quota) = accept_request(&self.server, request)?;
         let caller =
             audited::check(&self.server, &credentials, || Change::plain("quota"), credentials.require_root(&self.server)).await?;
+        check_upgraded(&self.server)?;
         let change = match (quota.keys_max, quota.bytes_max) {
             (0, 0) => QuotaChange { quota, counted_at: 0 },
             _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
@@ -127,6 +139,7 @@ impl storage_server::Storage for StorageService {
         let (credentials, RepairRequest { member }) = accept_request(&self.server, request)?;
         let check = async |_: &AlarmRequest| {
             let caller = credentials.require_root(&self.server).await?;
+            check_upgraded(&self.server)?;
             self.check_repair(member)?;
             Ok(caller)
         };

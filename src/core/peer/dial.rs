@@ -28,7 +28,7 @@ use super::{
     moved_members::MovedMembers,
 };
 use crate::core::{
-    limits::SERVER_VERSION,
+    limits::PEER_VERSION,
     security::{
         tls,
         tls::{
@@ -174,7 +174,7 @@ async fn dial_one(url: &str, caller: &Caller, to: u64, keep_alive_timeout: Durat
     let mut client =
         PeerClient::with_interceptor(channel, Introduction::new(ids, to)).max_decoding_message_size(RECEIVE_BYTES_MAX);
 
-    let introduction = wire::Introduction { version: SERVER_VERSION.to_owned(), directories: caller.directories.announced() };
+    let introduction = wire::Introduction { version: PEER_VERSION.to_owned(), directories: caller.directories.announced() };
     let identity = client.identify(introduction).await.map_err(|status| DialError::from_status(url, &status))?.into_inner();
     if (identity.cluster_id, identity.member_id) != (ids.cluster_id, to) {
         let reason = format!(

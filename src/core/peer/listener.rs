@@ -47,7 +47,7 @@ use super::{
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::core::{clock, limits::SERVER_VERSION};
+use crate::core::{clock, limits::PEER_VERSION};
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;
@@ -279,7 +279,7 @@ impl Peer for Listener {
         }
         self.call_back(from);
         let Ids { cluster_id, member_id } = self.ids;
-        Ok(Response::new(wire::Identity { cluster_id, member_id, version: SERVER_VERSION.to_owned(), directories: known }))
+        Ok(Response::new(wire::Identity { cluster_id, member_id, version: PEER_VERSION.to_owned(), directories: known }))
     }
 
     async fn cluster_information(&self, request: Request<wire::ClusterQuery>) -> Result<Response<wire::ClusterAnswer>, Status> {

@@ -4,13 +4,13 @@
 use std::collections::VecDeque;
 
 /// Bytes of log between two marks.
-const MARK_EVERY: u64 = 16 * 1024 * 1024;
+const MARK_EVERY: u64 = 1024 * 1024;
 
 /// Log size by index. Entries from before the start of this process count as 0 bytes.
 #[derive(Default)]
 pub(super) struct LogGrowth {
     total: u64,
-    /// Index and total size at about every sixteenth mebibyte, ascending.
+    /// Index and total size at about every mebibyte, ascending.
     marks: VecDeque<(u64, u64)>,
 }
 

@@ -12,6 +12,7 @@
 //! durable.
 
 mod followers;
+mod retention;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -48,11 +49,6 @@ const UNCOMMITTED_BYTES_MAX: u64 = 32 * 1024 * 1024;
 const COMMITTED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Deferred messages are dropped after this many election timeouts.
 const DEFERRED_FOR_ELECTIONS: usize = 3;
-/// The log is kept for a follower until it has been silent for this many election timeouts.
-const LOG_KEPT_FOR_ELECTIONS: usize = 3;
-/// Bytes of log that are kept for a follower that is catching up. Without them a follower that has
-/// received a snapshot would need the next one at once.
-const LOG_KEPT_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 
 /// The settings of a node, fixed while it runs.
 #[derive(Clone, Copy, Debug)]
@@ -72,6 +68,8 @@ pub struct NodeOptions {
     pub append_bytes_max: u64,
     /// The log is truncated only if at least this many entries can be removed.
     pub cut_entries_min: u64,
+    /// Beyond about this size, flushed entries are kept only for followers that are catching up.
+    pub kept_bytes_max: u64,
 }
 
 /// One member's Raft state machine.
@@ -425,35 +423,6 @@ impl Node {
     #[cfg(test)]
     pub(super) fn change_at(&self, index: u64) -> Option<MembershipChange> {
         self.changes.get(&index).copied()
-    }
-
-    /// Reports that `state` is durable in the backend, and truncates the log up to it. It keeps the
-    /// last `keep` entries, and what followers need that are catching up. A member without others
-    /// keeps none.
-    pub fn flushed(&mut self, state: AppliedState, keep: u64) {
-        if self.install.is_some() {
-            return;
-        }
-        let index = state.index;
-        self.raw.mut_store().set_durable_state(state);
-        let raft = &self.raw.raft;
-        let others = raft.prs().iter().any(|(&id, _)| id != self.options.id);
-        let mut to = if others { index.saturating_sub(keep) } else { index };
-        if raft.state == StateRole::Leader {
-            let lately = |id| self.last_contact.is_within(id, LOG_KEPT_FOR_ELECTIONS * self.options.election_ticks);
-            let needed = raft.prs().iter().filter(|(id, _)| **id != self.options.id && lately(**id));
-            let lowest = needed.map(|(_, progress)| progress.matched.max(progress.pending_snapshot)).min().unwrap_or(to);
-            to = to.min(lowest.max(self.log_growth.index_within(LOG_KEPT_BYTES_MAX)));
-        }
-        to = to.min(raft.raft_log.applied);
-        if to < self.raw.store().start().index + self.options.cut_entries_min {
-            return;
-        }
-        let term = raft.raft_log.term(to).expect("an entry between the start of the log and the applied index is there");
-        let point = LogPoint { index: to, term };
-        self.raw.mut_store().cut(point);
-        self.log_growth.cut(point.index);
-        self.cut = Some(point);
     }
 
     /// Reports that the received snapshot is installed in the backend. The log is reset to it. The

@@ -14,6 +14,7 @@ impl NodeOptions {
             window_bytes_max: 300,
             append_bytes_max: APPEND_BYTES_MAX,
             cut_entries_min: 256,
+            kept_bytes_max: u64::MAX,
         }
     }
 }

@@ -282,11 +282,13 @@ impl Flusher {
         let durable = &self.backend.state().durable;
         let sizes = durable.sizes()?;
         self.signal.set_disk_sizes(sizes);
+        // Deletes add rows to the index, copy its pages, and add records.
+        let for_deletes = 2 * durable.index_bytes()?;
         let reusable = if durable.grown_under_snapshot() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
-        self.signal
-            .shared
-            .usable
-            .store(self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)), Ordering::Relaxed);
+        self.signal.shared.usable.store(
+            self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable).saturating_sub(for_deletes)),
+            Ordering::Relaxed,
+        );
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 //!
 //! | limit | effect | ends |
 //! |---|---|---|
-//! | quota | NOSPACE alarm: all members refuse new data | when a tenth of the quota is free after a compaction or a start |
+//! | quota | NOSPACE alarm: all members refuse new data | when a tenth of the quota is free |
 //! | disk | this member refuses new data; other members may have more space | as soon as there is space |
 
 use std::time::Duration;
@@ -16,6 +16,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the quota above which a warning is logged, and below which the alarm ends.
 const WARN_ABOVE: f64 = 0.8;
 const DISARM_BELOW: f64 = 0.9;
+/// An alarm lasts at least this long, so that clients see why their writes failed.
+const ALARM_TIME_MIN: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(300);
 /// Bytes on disk for each byte of new data: the log has it too, and pages are not full.
 const DISK_BYTES_PER_BYTE: u64 = 3;
@@ -62,7 +64,8 @@ impl ServerHandle {
     pub async fn uncounted_bytes(&self) -> Result<usize, BackendError> {
         let store = self.store().clone();
         // The task is cancelled only when the member stops.
-        tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(0))
+        let estimate = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(0))?;
+        Ok(estimate.min(self.quota() as usize))
     }
 
     fn quota(&self) -> u64 {
@@ -92,51 +95,42 @@ pub async fn run_space_warnings(server: ServerHandle) {
 
 /// Disarms this member's NOSPACE alarm when there is space again. It returns only after a fault.
 pub async fn run_nospace_recovery(server: ServerHandle) {
-    // The last compaction that has not made space. After a start, the quota may be larger.
-    let mut checked = None;
+    let (mut raised_for, mut defragmented) = (Duration::ZERO, None);
     loop {
-        let (compact, members) = (server.store().compact_revision(), alarms_to_check(&server));
-        if members.is_empty() {
-            server.sweep().reached(compact).await;
-            if alarms_to_check(&server).is_empty() {
-                checked = Some(compact);
+        server.clock().sleep(CHECK_INTERVAL).await;
+        let members = alarms_to_check(&server);
+        raised_for = if members.is_empty() { Duration::ZERO } else { raised_for + CHECK_INTERVAL };
+        if raised_for < ALARM_TIME_MIN {
+            continue;
+        }
+        let compact = server.store().compact_revision();
+        server.sweep().completed(compact).await;
+        let uncounted = match server.uncounted_bytes().await {
+            Ok(bytes) => bytes as f64 / server.quota() as f64,
+            Err(error) => return server.report_fault(error.to_string()),
+        };
+        if server.quota_used() - uncounted < DISARM_BELOW {
+            tracing::info!("there is space again; disarming the NOSPACE alarm");
+            for member in members {
+                server.set_alarm(AlarmKind::NoSpace, AlarmAction::Deactivate, member).await;
             }
-        } else if checked != Some(compact) {
-            match make_space(&server, compact).await {
-                Ok(true) => {
-                    tracing::info!("there is space again; disarming the NOSPACE alarm");
-                    for member in members {
-                        server.set_alarm(AlarmKind::NoSpace, AlarmAction::Deactivate, member).await;
-                    }
-                }
-                Ok(false) => checked = Some(compact),
-                Err(error) => return server.report_fault(error.to_string()),
+            raised_for = Duration::ZERO;
+        } else if compact > 0 && defragmented.replace(compact) != Some(compact) {
+            // Deletes of scattered keys leave pages half empty, but in use.
+            if let Err(error) = server.flush().defragment().await {
+                tracing::warn!(error, "no space was gained by a defragmentation");
             }
         }
-        server.clock().sleep(CHECK_INTERVAL).await;
     }
 }
 
-/// Returns the ids of this member's alarm and, on the leader, of the alarms of former members.
+/// Returns the ids of this member's alarm and, on the leader, of the alarms of absent members. Alarms
+/// with other ids belong to operators or to a live migration.
 fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
     let mut ids: Vec<_> =
         server.state().alarms.read().iter().filter(|(kind, _)| *kind == AlarmKind::NoSpace).map(|(_, id)| id).collect();
-    // An alarm with id 0 was raised by hand.
-    let is_former = |id| id != 0 && server.state().members.read().get(id).is_none();
-    ids.retain(|id| *id == server.identity().member_id || server.is_leader() && is_former(*id));
+    let members = server.state().members.read();
+    let is_absent = |id| members.is_removed(id) || members.get(id).is_some() && server.transport().active_since(id).is_none();
+    ids.retain(|id| *id == server.identity().member_id || server.is_leader() && is_absent(*id));
     ids
-}
-
-/// Waits for the sweep of a compaction. Returns whether there is enough space after it.
-async fn make_space(server: &ServerHandle, compact: i64) -> Result<bool, BackendError> {
-    server.sweep().completed(compact).await;
-    let uncounted = server.uncounted_bytes().await? as f64 / server.quota() as f64;
-    let has_space = || server.quota_used() - uncounted < DISARM_BELOW;
-    // Deletes of scattered keys leave pages half empty, but in use.
-    if !has_space()
-        && let Err(error) = server.flush().defragment().await
-    {
-        tracing::warn!(error, "no space was gained by a defragmentation");
-    }
-    Ok(has_space())
 }

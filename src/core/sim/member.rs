@@ -364,6 +364,7 @@ impl Member {
                 start_nonce: first_proposal_id(self.id, unix_millis),
                 window_bytes_max: options.window_bytes_max,
                 cut_entries_min: options.cut_entries_min,
+                kept_bytes_max: u64::MAX,
                 append_bytes_max: options.append_bytes_max,
             },
             tick: TICK,

@@ -307,6 +307,7 @@ fn loop_options(config: &ServerConfig, identity: Identity, request_timeout: Dura
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),
             window_bytes_max: LOG_WINDOW_BYTES,
             cut_entries_min: CUT_ENTRIES_MIN,
+            kept_bytes_max: log_files(config).purge_above_bytes,
             append_bytes_max: APPEND_BYTES_MAX,
         },
         tick: config.heartbeat_interval,

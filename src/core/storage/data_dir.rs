@@ -218,9 +218,9 @@ impl DataDir {
         if stored.layout < LAYOUT { self.set_identity(stored.cluster_id, stored.member_id, &stored.name) } else { Ok(()) }
     }
 
-    /// The space of the disk that holds the state.
+    /// The space of the disk of the state, or of the log if that has less.
     pub fn disk_space(&self) -> Option<DiskSpace> {
-        DiskSpace::of(&self.state())
+        [&self.state(), &self.log].into_iter().filter_map(|path| DiskSpace::of(path)).min_by_key(|disk| disk.usable(0))
     }
 
     /// Marks the directory as being filled, and removes the files of an interrupted earlier

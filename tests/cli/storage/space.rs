@@ -56,10 +56,25 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     cluster.members[0].wrap_command(disk.command_prefix());
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
+    // Regression: the log was cut only after 256 entries, so large ones filled the disk permanently.
+    for _ in 0..100 {
+        txn(&mut clients, [put_op("large", vec![0; 1 << 20])]).await.unwrap();
+        compact_all(&mut clients).await;
+    }
     let batches = fill(&mut clients).await;
-    assert!(batches > 400, "only {batches} batches fit");
+    assert!(batches > 300, "only {batches} batches fit");
     assert!(run(&cluster, "defrag").await.unwrap_err().contains("not enough disk space"));
     run(&cluster, &format!("del 0000 {:04}", batches / 2)).await.unwrap();
     compact_all(&mut clients).await;
     wait_until(WITHIN, "there is space", async || put_batch(&mut clients, batches).await).await;
+}
+
+/// Regression: the alarm ended only after a compaction, but there was nothing to compact.
+#[tokio::test]
+async fn alarm_for_one_large_put_ends() {
+    let cluster = Cluster::start(1, &["--quota-backend-bytes=53248"]).await;
+    let mut clients = cluster.clients().await;
+    assert!(!put_batch(&mut clients, 0).await);
+    wait_until(WITHIN, "the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
+    txn(&mut clients, [put_op("small", "")]).await.unwrap();
 }

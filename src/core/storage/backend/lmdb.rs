@@ -325,6 +325,12 @@ impl Durable for Lmdb {
         pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.place))
     }
 
+    fn index_bytes(&self) -> Result<u64> {
+        let Some(index) = self.tables[Table::Index as usize] else { return Ok(0) };
+        let index = self.env.read_txn().and_then(|txn| index.stat(&txn)).map_err(fault(&self.place, "size"))?;
+        Ok(index.leaf_pages as u64 * u64::from(index.page_size))
+    }
+
     fn open_snapshots(&self) -> usize {
         self.snapshots.count()
     }

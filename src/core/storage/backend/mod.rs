@@ -110,6 +110,10 @@ pub trait Durable: Send + Sync + 'static {
     fn check_pages(&self) -> Result<()> {
         Ok(())
     }
+    /// Returns the size of [`Table::Index`] in the file, if there is a file.
+    fn index_bytes(&self) -> Result<u64> {
+        Ok(0)
+    }
     /// Returns the number of open snapshots, if they are counted.
     fn open_snapshots(&self) -> usize {
         0
