@@ -10,7 +10,7 @@ use std::{
 use clap::{CommandFactory, Parser, Subcommand};
 
 use super::{
-    completion,
+    completion, defrag,
     error::{CliError, Kind},
     gotext::parse_duration,
     output::{Format, Output},
@@ -39,6 +39,7 @@ enum Verb {
     #[command(subcommand)]
     Snapshot(Snapshot),
     Hashkv(hashkv::Args),
+    Defrag(defrag::Offline),
     Migrate(storage_version::Args),
     #[command(override_usage = "etcdutl completion <shell>")]
     Completion(completion::Args),
@@ -68,6 +69,7 @@ impl Cli {
             Verb::Snapshot(Snapshot::Status(args)) => args.run(&output)?,
             Verb::Snapshot(Snapshot::Restore(args)) => args.run()?,
             Verb::Hashkv(args) => args.run(&output)?,
+            Verb::Defrag(args) => args.run()?,
             Verb::Migrate(args) => args.run()?,
             Verb::Completion(args) => args.run("etcdutl")?,
             Verb::Version => version::print_etcd_program("etcdutl")?,

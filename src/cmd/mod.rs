@@ -66,6 +66,7 @@ mod shell;
 mod sim;
 mod snapshot;
 mod status;
+mod storage;
 mod storage_version;
 mod terminal;
 mod txn;
@@ -145,6 +146,10 @@ enum Verb {
     #[command(subcommand)]
     Alarm(alarm::Verb),
     Defrag(defrag::Args),
+    Du(storage::du::Args),
+    Top(storage::top::Args),
+    #[command(subcommand)]
+    Quota(storage::quota::Verb),
     #[command(subcommand)]
     Snapshot(snapshot::Verb),
     #[command(subcommand)]
@@ -302,10 +307,10 @@ fn commands(personality: Personality) -> Command {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status"].contains(&name) || keys::Verb::has_subcommand(name)
+        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || keys::Verb::has_subcommand(name)
     });
     let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
-    root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace"]))
+    root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace", "repair"]))
         .mut_subcommand("move-leader", extensions::hide_flags)
         .mut_subcommand("check", |command| command.mut_subcommands(extensions::hide_flags))
         .mut_subcommand("lock", extensions::hide_flags)
@@ -398,6 +403,9 @@ fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliE
             Verb::MoveLeader(args) => args.run(context).await,
             Verb::Alarm(verb) => verb.run(context).await,
             Verb::Defrag(args) => args.run(context).await,
+            Verb::Du(args) => args.run(context).await,
+            Verb::Top(args) => args.run(context).await,
+            Verb::Quota(verb) => verb.run(context).await,
             Verb::Snapshot(verb) => verb.run(context).await,
             Verb::Migrate(verb) => verb.run(context).await,
             Verb::Auth(verb) => verb.run(context).await,

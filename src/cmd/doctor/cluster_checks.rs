@@ -101,7 +101,7 @@ fn alarms(view: &View) -> Verdict {
     Verdict::ok(if each.is_empty() { "none".to_owned() } else { each.join(", ") })
         .critical_if(
             alarms.iter().any(|(kind, _)| kind == "CORRUPT"),
-            "Replace the corrupt member, then run `quorate alarm disarm`.",
+            "Run `quorate member repair NAME`. With etcd, replace the member, then run `quorate alarm disarm`.",
         )
         .critical_if(
             !alarms.is_empty(),

@@ -7,6 +7,7 @@ use crate::cmd::{
     context::Context,
     error::{CliError, Kind, note},
     output,
+    storage::own_call_error,
 };
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
 use std::time::Duration;
@@ -43,7 +44,8 @@ impl Args {
             .call(Retry::AtMostOnce, RepairRequest { member }, async |connection, request| {
                 connection.storage().repair(request).await
             })
-            .await?;
+            .await
+            .map_err(own_call_error)?;
         note(format_args!("Requested the repair of member {member:x}. It continues without this command."));
         if self.no_wait {
             return Ok(());
