@@ -216,6 +216,7 @@ impl Member {
             start_nonce: 1,
             window_bytes_max: 1 << 20,
             append_bytes_max: 1 << 20,
+            kept_bytes_max: u64::MAX,
             cut_entries_min: 1,
         };
         drop(Node::new(options, Arc::clone(&self.log) as Arc<dyn LogStore>, &state, self.machine.applier.applied().clone()));

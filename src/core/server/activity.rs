@@ -43,7 +43,7 @@ impl Activity {
             (observers.len() < OBSERVERS_MAX).then(|| observers.insert(Observer { depth, ..Observer::default() }))
         });
         let slot = scopeguard::guard(added.ok_or(Unavailable::TooManyRequests)?, |slot| {
-            drop(self.change(|observers| observers.remove(slot)))
+            drop(self.change(|observers| observers.remove(slot)));
         });
         end.await;
         let Observer { paths, clients, .. } = std::mem::take(&mut self.observers.lock()[*slot]);

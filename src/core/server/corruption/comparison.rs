@@ -154,7 +154,7 @@ impl Comparison {
         let is_own = member == self.server.identity().member_id;
         let hash = if is_own { self.server.hash_here(scope).await } else { self.link.hash(member, scope).await };
         let hash = hash.inspect_err(|status| {
-            tracing::debug!(member_id = format!("{member:x}"), reason = status.message(), "no hash from a member")
+            tracing::debug!(member_id = format!("{member:x}"), reason = status.message(), "no hash from a member");
         });
         Some(Answer { member, votes, hash: hash.ok()? })
     }

@@ -2,6 +2,8 @@
 //!
 //! So damage is found before a client needs the data, and while other members have a good copy.
 
+#![expect(clippy::disallowed_methods, reason = "the thread pauses to limit its load; the simulator does not run it")]
+
 use std::{
     io,
     sync::{Arc, Weak},

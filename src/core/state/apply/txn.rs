@@ -41,7 +41,7 @@ fn plan_writes(request: &TxnRequest, path: &mut std::slice::Iter<'_, bool>, writ
         match &op.request {
             Some(Request::RequestPut(put)) => writes.extend(kv::planned_write(put)),
             Some(Request::RequestDeleteRange(delete)) if delete.range_end.is_empty() => {
-                writes.extend([(delete.key.clone(), None)])
+                writes.extend([(delete.key.clone(), None)]);
             }
             Some(Request::RequestTxn(nested)) => plan_writes(nested, path, writes),
             _ => {}

@@ -103,7 +103,7 @@ impl Compressor {
             Some((key, stored))
                 if self.newest.as_ref().is_some_and(|newest| key == [newest.number] && newest.dictionary == stored) => {}
             Some((key, stored)) => {
-                self.newest = Some(Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?)
+                self.newest = Some(Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?);
             }
         }
         Ok(())
