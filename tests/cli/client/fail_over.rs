@@ -55,7 +55,9 @@ async fn timeout_reports_the_last_connection_error() {
 #[tokio::test]
 async fn health_is_reported_for_each_endpoint() {
     let mut cluster = Cluster::start(3, &[]).await;
-    cluster.leader().await;
+    // A follower is killed. An election could take longer than the timeout.
+    let leader = cluster.leader().await;
+    cluster.members.swap(0, leader);
     let endpoints = cluster.endpoints();
     cluster.members[2].kill();
     let output = output(&mut etcdctl(&endpoints, &["endpoint", "health", "--command-timeout=2s", "-w", "json"])).await;

@@ -42,8 +42,9 @@ async fn every_command_and_flag_in_the_real_help_is_accepted() {
     let help = stdout(&mut real(&["etcdctl", "--help"])).await;
     let mut commands: Vec<_> = listed.captures_iter(&help).map(|found| format!("etcdctl {}", &found[1])).collect();
     assert!(commands.len() > 40, "{help}");
-    commands.retain(|command| !["etcdctl help", "etcdctl defrag"].contains(&command.as_str()));
-    commands.extend(["etcd gateway start", "etcd grpc-proxy start", "etcdutl snapshot restore"].map(Into::into));
+    commands.retain(|command| command != "etcdctl help");
+    commands
+        .extend(["etcd gateway start", "etcd grpc-proxy start", "etcdutl snapshot restore", "etcdutl defrag"].map(Into::into));
     let mut refused = Vec::new();
     for command in commands {
         let words: Vec<_> = command.split(' ').chain(["--help"]).collect();

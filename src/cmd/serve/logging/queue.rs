@@ -1,7 +1,7 @@
 //! Passes lines to the thread that writes them, so that a blocked output cannot stop the server.
 //!
 //! Normally the caller waits until its line is written, so a crash loses none. If that takes too long,
-//! the output is *stalled*: nobody waits until the queue is empty again. Lines that do not fit into
+//! the output is *stalled*: no thread waits until the queue is empty again. Lines that do not fit into
 //! the queue are counted as lost.
 
 use std::{
