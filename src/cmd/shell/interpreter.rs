@@ -209,7 +209,7 @@ impl Interpreter {
     }
 }
 
-/// Refuses commands that are not clients, and those that would consume the shell's input.
+/// Refuses commands that are not clients, would consume the shell's input, or are likely mistakes.
 fn check_usable(line: &Line) -> Result<(), CliError> {
     let has_password = line.has("new-user-password")
         || line.has("no-password")
@@ -220,6 +220,7 @@ fn check_usable(line: &Line) -> Result<(), CliError> {
         "put" if line.args.len() < 2 && !line.has("file") && !line.has("ignore-value") => {
             "put needs a key, and a value or --file"
         }
+        "del" if line.args.len() == 2 && !line.has("range") && !line.has("dry-run") => transaction::UNCONFIRMED_RANGE,
         "watch" if line.has("interactive") => "watches in the shell need no --interactive",
         "import" if line.args == ["-"] => "import needs a file in the shell",
         "user add" | "user passwd" if !has_password && !io::stdin().is_terminal() => {

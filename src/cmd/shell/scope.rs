@@ -99,6 +99,9 @@ impl Scope {
 
     /// The bytes that a token stands for.
     pub fn word(&self, Token { text, .. }: &Token<'_>) -> Result<Vec<u8>, CliError> {
+        if *text == "\\" {
+            return Err(invalid("a \\ continues a line only as its last character"));
+        }
         let Some(opening) = lexer::opening_quote(text) else { return self.expand(text, false) };
         let closing = lexer::closing_quote(text, opening);
         let closing = closing.ok_or_else(|| invalid(format!("the closing quote is missing: {}", text.trim_end())))?;

@@ -4,6 +4,8 @@ use super::{invalid, lexer::Token, scope::Scope};
 use crate::cmd::{Cli, Personality, Verb, args::global, error::CliError, gotext::quote, script};
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
+/// The refusal of `del KEY END` without `--range`.
+pub const UNCONFIRMED_RANGE: &str = "del with two keys deletes all keys between them; confirm that with --range";
 const EXAMPLE: &str = "Example: if mod(k) = 3 then put k new else get k";
 
 /// Parses the tokens after `if`.
@@ -62,7 +64,7 @@ fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
         Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),
         Verb::Get(args) => Request::RequestRange(args.request()?),
         Verb::Del(_) if line.args.len() == 2 && !line.has("range") => {
-            return Err(invalid("del with two keys deletes all keys between them; confirm that with --range"));
+            return Err(invalid(UNCONFIRMED_RANGE));
         }
         Verb::Del(args) => Request::RequestDeleteRange(args.request()?),
         _ => return Err(invalid(format!("a transaction can run put, get and del, but not {}", tokens[0].text))),
