@@ -20,8 +20,8 @@ mod transaction;
 
 use super::{
     context::Context,
+    coordination::Signals,
     error::{CliError, Kind},
-    keys::progress::until_signal,
     terminal,
 };
 use interpreter::Interpreter;
@@ -64,13 +64,19 @@ impl Args {
 }
 
 async fn run_script(mut shell: Interpreter, mut script: BufReader<Box<dyn AsyncRead + Unpin>>) -> Result<(), CliError> {
+    // This listener also receives signals between commands, and those that a command handles itself.
+    let mut signals = Signals::listen()?;
     let mut lines = 0;
     while !shell.has_ended {
         let first_line = lines + 1;
         let at_line = |error: CliError| {
             error.wrapped(|text| format!("line {first_line}: {}", if text.is_empty() { "the command failed" } else { text }))
         };
-        let statement = until_signal(read_statement(&mut script)).await.map_err(at_line)?;
+        let statement = tokio::select! {
+            biased;
+            () = signals.wait() => return Err(at_line(CliError::new(Kind::Signal, "interrupted"))),
+            read = read_statement(&mut script) => read.map_err(at_line)?,
+        };
         if statement.is_empty() {
             break;
         }
