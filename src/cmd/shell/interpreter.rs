@@ -205,7 +205,12 @@ impl Interpreter {
         let inherited: Vec<_> = self.flags.iter().filter(|(name, _)| !is_replaced(name)).cloned().collect();
         line.flags.extend(inherited);
         let shell = Some(ShellLink { client: shares_client.then(|| self.client.clone()), first_row: self.result.clone() });
-        Ok(Context { shell, ..Context::new(Personality::Quorate, Global::of_line(&line)?, line) })
+        let global = Global::of_line(&line)?;
+        // The next line of the script would be sent as the password.
+        if global.asks_for_password() && !io::stdin().is_terminal() {
+            return Err(invalid("there is no terminal to ask for the password"));
+        }
+        Ok(Context { shell, ..Context::new(Personality::Quorate, global, line) })
     }
 }
 

@@ -19,7 +19,7 @@ type Editor = rustyline::Editor<Helper, FileHistory>;
 /// Older lines are forgotten.
 const HISTORY_LINES_MAX: usize = 5000;
 /// Lines with these texts may have credentials, and stay out of the history.
-const SECRET: [&str; 4] = ["password", "--user", "-from-user", "jwt-token"];
+const SECRET: [&str; 6] = ["password", "--user", "-from-user", "-dest-user", "-discovery-user", "jwt-token"];
 /// Switches off the mode in which the terminal marks pasted text.
 const END_PASTE_MODE: &str = "\x1b[?2004l";
 

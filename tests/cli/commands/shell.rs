@@ -35,6 +35,7 @@ async fn history_outlasts_the_shell_and_has_no_passwords() {
     let mut first = shell(&cluster).await;
     enter(&mut first, "put k v").await;
     assert!(enter(&mut first, "user add ann:secret --wrong").await.starts_with("Error: unknown flag"));
+    enter(&mut first, "pwd --dest-user ann:secret").await;
     first.press("\x04").await;
     assert_eq!(first.exit_code().await, Some(0));
     assert_eq!(enter(&mut shell(&cluster).await, "\x1b[A").await, "OK\n");
