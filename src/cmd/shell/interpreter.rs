@@ -111,7 +111,7 @@ impl Interpreter {
             ["if", _, ..] => return Ok(false),
             ["exit" | "quit" | "\\q"] => self.has_ended = true,
             ["cd"] => self.scope.prefix.clear(),
-            ["cd", _] => self.scope.change_directory(&self.scope.word(&tokens[1])?),
+            ["cd", _] => self.scope.change_directory(&tokens[1])?,
             ["pwd"] => {
                 let (prefix, output) = (&self.scope.prefix, self.context(Line::default())?.output()?);
                 output.result(&printable(prefix), row!["prefix" => Cell::Key(prefix.clone())])?;

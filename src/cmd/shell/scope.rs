@@ -26,6 +26,8 @@ use std::{
 
 /// Precedes a word while flags are parsed, so that data such as `--prefix` cannot become a flag.
 const DATA_MARK: u8 = 0;
+/// Follows [`DATA_MARK`] in a word that must not get the prefix.
+const ABSOLUTE_MARK: u8 = 1;
 
 /// What the words of a statement can refer to.
 pub struct Scope {
@@ -45,7 +47,10 @@ impl Scope {
         let mut words = Vec::new();
         for token in tokens {
             let mut word = self.word(token)?;
-            if matches!(word.first(), Some(&(b'-' | DATA_MARK))) && !token.text.starts_with('-') {
+            if self.begins_with_key(token) {
+                word.insert(0, ABSOLUTE_MARK);
+                word.insert(0, DATA_MARK);
+            } else if matches!(word.first(), Some(&(b'-' | DATA_MARK))) && !token.text.starts_with('-') {
                 word.insert(0, DATA_MARK);
             }
             // The value in `--flag=value` loses a mark below, too.
@@ -56,8 +61,10 @@ impl Scope {
             words.push(OsString::from_vec(word));
         }
         let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
+        let is_absolute: Vec<bool> =
+            line.args.iter().map(|arg| arg.as_bytes().starts_with(&[DATA_MARK, ABSOLUTE_MARK])).collect();
         for word in line.args.iter_mut().chain(line.flags.iter_mut().map(|(_, value)| value)) {
-            if let [DATA_MARK, data @ ..] = word.as_bytes() {
+            if let [DATA_MARK, ABSOLUTE_MARK, data @ ..] | [DATA_MARK, data @ ..] = word.as_bytes() {
                 *word = OsString::from_vec(data.to_vec());
             }
         }
@@ -69,15 +76,27 @@ impl Scope {
         }
         let operands = line.before_dashes.filter(|_| line.path == ["watch"]).unwrap_or(usize::MAX);
         for (at, arg) in line.args.iter_mut().enumerate().take(operands) {
-            if matches!(operand(&line.path, at), Some(Operand::Key | Operand::Prefix)) {
+            if matches!(operand(&line.path, at), Some(Operand::Key | Operand::Prefix)) && is_absolute.get(at) != Some(&true) {
                 *arg = OsString::from_vec(self.key(arg.as_bytes()));
             }
         }
         Ok(line)
     }
 
+    /// Returns the absolute key that a token stands for.
+    pub fn key_of(&self, token: &Token<'_>) -> Result<Vec<u8>, CliError> {
+        let word = self.word(token)?;
+        Ok(if self.begins_with_key(token) { word } else { self.key(&word) })
+    }
+
+    /// Whether a token begins with a key from an earlier result. Such a key is already absolute.
+    fn begins_with_key(&self, token: &Token<'_>) -> bool {
+        let variable = token.text.trim_start_matches('"').strip_prefix('$');
+        variable.is_some_and(|text| matches!(self.cell(split_name(text).0), Ok(Cell::Key(key)) if !key.is_empty()))
+    }
+
     /// Makes a key absolute. Below a prefix, leading `.` and `..` work as in paths.
-    pub fn key(&self, mut name: &[u8]) -> Vec<u8> {
+    fn key(&self, mut name: &[u8]) -> Vec<u8> {
         let mut base = if name.starts_with(b"/") { &[] } else { &self.prefix[..] };
         while let Some((_, parent)) = base.split_last() {
             let first = name.split_inclusive(|byte| *byte == b'/').next().unwrap_or_default();
@@ -91,10 +110,11 @@ impl Scope {
         [base, name].concat()
     }
 
-    pub fn change_directory(&mut self, name: &[u8]) {
-        if !self.prefix.is_empty() || !matches!(name, b"." | b"..") {
-            self.prefix = directory(&self.key(name));
+    pub fn change_directory(&mut self, name: &Token<'_>) -> Result<(), CliError> {
+        if !self.prefix.is_empty() || !matches!(self.word(name)?.as_slice(), b"." | b"..") {
+            self.prefix = directory(&self.key_of(name)?);
         }
+        Ok(())
     }
 
     /// The bytes that a token stands for.
@@ -132,14 +152,20 @@ impl Scope {
     }
 
     fn variable(&self, path: &str) -> Result<Bytes, CliError> {
+        match self.cell(path)? {
+            Cell::Key(bytes) | Cell::Value(bytes) => Ok(bytes.clone()),
+            // An empty word could select all keys.
+            Cell::Data(value) if value.is_null() => Err(invalid(format!("${path} has no value"))),
+            cell => Ok(cell.text(Decode::Auto).into()),
+        }
+    }
+
+    fn cell(&self, path: &str) -> Result<&Cell, CliError> {
         let (name, field) = path.split_once('.').map_or((path, None), |(name, field)| (name, Some(field)));
         let row = self.variables.get(name).ok_or_else(|| invalid(format!("${name} is not set")))?;
         let cell = row.iter().find(|(name, _)| name == field.unwrap_or("value")).or(row.first().filter(|_| field.is_none()));
         match cell {
-            Some((_, Cell::Key(bytes) | Cell::Value(bytes))) => Ok(bytes.clone()),
-            // An empty word could select all keys.
-            Some((_, Cell::Data(value))) if value.is_null() => Err(invalid(format!("${path} has no value"))),
-            Some((_, cell)) => Ok(cell.text(Decode::Auto).into()),
+            Some((_, cell)) => Ok(cell),
             None => {
                 let fields: Vec<&str> = row.iter().map(|(name, _)| name.as_str()).collect();
                 Err(invalid(format!("${path} does not exist; the fields are {}", fields.join(", "))))
