@@ -24,7 +24,7 @@ use std::{
     fs::{self, File},
     io::{self, IsTerminal, Write},
     num::NonZeroU32,
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
@@ -155,7 +155,16 @@ impl Checkpoint {
 
 /// Opens a file to append after its first `valid` bytes. Values may be secret, so it is private.
 fn open(path: &Path, valid: u64) -> io::Result<File> {
-    let file = File::options().append(true).create(valid == 0).mode(0o600).open(path)?;
+    let file = match File::options().append(true).create_new(valid == 0).mode(0o600).open(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            let found = fs::symlink_metadata(path)?;
+            if !found.is_file() || found.uid() != rustix::process::geteuid().as_raw() || found.mode() & 0o077 != 0 {
+                return Err(io::Error::other("it exists and is not a private file of this user; remove it"));
+            }
+            File::options().append(true).open(path)?
+        }
+        opened => opened?,
+    };
     file.try_lock().map_err(|error| io::Error::other(format!("another export may be writing it: {error}")))?;
     if file.metadata()?.len() < valid {
         return Err(io::Error::other("it is shorter than the interrupted export left it"));
