@@ -83,7 +83,15 @@ async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path) -> Resul
     let change = text_diff::lines(&old.value, &now.value, Decode::Auto, console::colors_enabled_stderr());
     note(format_args!("The other change:\n{change}"));
     let (key, verb) = (quote(&old.key), if now.mod_revision == 0 { "deleted" } else { "changed" });
-    let command = format!("quorate cas {key} --if-mod-rev {} --file {}", now.mod_revision, file.display());
+    let command = format!("quorate cas {} --if-mod-rev {} --file {}", shell_word(&old.key), now.mod_revision, file.display());
     Err(CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it"))
         .hint(format!("Merge the other change into that file, then run:\n  {command}")))
+}
+
+/// Quotes a key for a shell. In double quotes, the shell would run a `$(command)` in the key.
+fn shell_word(key: &[u8]) -> String {
+    match str::from_utf8(key) {
+        Ok(text) if !text.contains(|c: char| c == '\'' || c.is_control()) => format!("'{text}'"),
+        _ => format!("$'{}'", key.escape_ascii()),
+    }
 }
