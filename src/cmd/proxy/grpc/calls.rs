@@ -62,7 +62,7 @@ impl StreamingService<Bytes> for Method {
 }
 
 async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) -> Result<Responses, Status> {
-    if !PACKAGES.iter().any(|package| call.path.starts_with(package)) {
+    if !is_forwarded(&call.path) {
         return Err(Status::unimplemented(format!("the proxy does not forward {}", call.path)));
     }
     let responses = match call.method() {
@@ -75,6 +75,11 @@ async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) ->
     };
     let (namespace, method) = (proxy.namespace.clone(), call.method().to_owned());
     Ok(responses.map(move |response| namespace.response(&method, response?)).boxed())
+}
+
+/// Checks a method's path. etcd's TLS port reads `%50ut` as `Put`, which would bypass the namespace.
+fn is_forwarded(path: &str) -> bool {
+    !path.contains('%') && PACKAGES.iter().any(|package| path.starts_with(package))
 }
 
 async fn only_request(proxy: &Proxy, call: &Call, requests: Streaming<Bytes>) -> Result<Bytes, Status> {
@@ -107,4 +112,16 @@ fn keep_alive(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Resp
     // An error means that the client is gone.
     let requests = requests.scan((), |(), request| ready(request.ok())).boxed();
     stream::once(async move { proxy.upstream.current().open(&call, requests).await }).try_flatten().map_err(for_client).boxed()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_forwarded;
+
+    #[test]
+    fn percent_encoded_methods_are_refused() {
+        assert!(is_forwarded("/etcdserverpb.KV/Range"));
+        assert!(!is_forwarded("/etcdserverpb.KV/%52ange"));
+        assert!(!is_forwarded("/etcdserverpb.KV%2FRange"));
+    }
 }
