@@ -159,6 +159,21 @@ async fn watch_continues_on_a_member_that_the_proxy_has_learned() {
 }
 
 #[tokio::test]
+async fn watch_leaves_a_failed_member_whose_connection_stays_open() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    let flags = ["--endpoints-auto-sync-interval=50ms", "--dial-keepalive-timeout=1h"];
+    let proxy = start(&[cluster.members[follower].endpoint()], &flags).await;
+    proxy.wait_for_log("added an endpoint").await;
+    let (mut watch, _) = Watch::open(&proxy, "", 0).await;
+    cluster.members[follower].pause();
+    proxy.wait_for_log("switching to another member").await;
+    put_with_retries(&[cluster.members[leader].endpoint()], "k", "v").await;
+    assert_eq!(watch.next().await.events[0].kv.as_ref().unwrap().mod_revision, 2);
+}
+
+#[tokio::test]
 async fn namespace_confines_keys_watches_and_locks() {
     let cluster = Cluster::single().await;
     let (proxy, mut direct) = (start(&cluster.endpoints(), &["--namespace=n/"]).await, cluster.clients().await);

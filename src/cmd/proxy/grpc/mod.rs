@@ -89,7 +89,8 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
         Port::run(&proxy, listener, tls, Services::Pages).await
     };
     let background = async {
-        tokio::join!(proxy.upstream.supervise(), proxy.upstream.follow_members(&proxy.flags), registry::stay_registered(&proxy));
+        let supervising = proxy.upstream.supervise(|member| proxy.feeds.keep_only(member));
+        tokio::join!(supervising, proxy.upstream.follow_members(&proxy.flags), registry::stay_registered(&proxy));
         Ok(())
     };
     tokio::try_join!(Port::run(&proxy, listener, tls, Services::All), metrics, background).map(drop)

@@ -105,8 +105,8 @@ impl Upstream {
         }
     }
 
-    /// Keeps a usable member first in the list.
-    pub async fn supervise(&self) {
+    /// Keeps a usable member first in the list. Calls `on_usable` with its URL after each good check.
+    pub async fn supervise(&self, on_usable: impl Fn(&str)) {
         let mut was_usable = true;
         loop {
             let current = self.current();
@@ -116,6 +116,8 @@ impl Upstream {
                     tracing::warn!(endpoint = current.url, error, "the member is not usable");
                 }
                 self.switch().await;
+            } else {
+                on_usable(&current.url);
             }
             was_usable = checked.is_ok();
             sleep(RETRY_PAUSE).await;

@@ -118,6 +118,12 @@ impl Feeds {
         Subscription { feeds: Arc::clone(self), topic, id, receiver }
     }
 
+    /// Ends the feeds from other members, so that their watchers resume at this member. A member
+    /// that is cut off from the cluster keeps its watches open, but sends no events.
+    pub fn keep_only(&self, member: &str) {
+        self.topics.lock().retain(|topic, _| topic.member == member);
+    }
+
     /// Returns the watches that merging saves the cluster now, and the responses that it has saved.
     pub fn savings(&self) -> (u64, u64) {
         let watches = self.topics.lock().values().flatten().map(|feed| feed.queues.len() as u64 - 1).sum();
@@ -178,7 +184,7 @@ fn merge(feeds: &mut [Feed], from: usize) {
 impl Subscription {
     /// Returns the next response. Cancel-safe.
     pub async fn next(&mut self) -> Received {
-        self.receiver.recv().await.map_or_else(|| Err(Status::unavailable("the client is too slow")), |(received, _)| received)
+        self.receiver.recv().await.map_or_else(|| Err(Status::unavailable("the feed has ended")), |(received, _)| received)
     }
 
     /// Asks the member for a progress notification.
