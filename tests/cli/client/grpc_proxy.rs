@@ -174,6 +174,20 @@ async fn watch_leaves_a_failed_member_whose_connection_stays_open() {
 }
 
 #[tokio::test]
+async fn watches_at_the_stream_limit_block_no_writes() {
+    let cluster = Cluster::start(1, &["--max-concurrent-streams=8"]).await;
+    let proxy = start(&cluster.endpoints(), &[]).await;
+    let (mut watch, _) = Watch::open(&proxy, "", 0).await;
+    for n in 1..8 {
+        let create = WatchCreateRequest { key: format!("other{n}").into(), ..Default::default() };
+        assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
+    }
+    let mut clients = proxy.clients().await;
+    let revision = timeout(WITHIN, put(&mut clients, "k", "v")).await.unwrap();
+    watch.expect_revisions(revision, revision).await;
+}
+
+#[tokio::test]
 async fn namespace_confines_keys_watches_and_locks() {
     let cluster = Cluster::single().await;
     let (proxy, mut direct) = (start(&cluster.endpoints(), &["--namespace=n/"]).await, cluster.clients().await);

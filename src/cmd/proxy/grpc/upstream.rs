@@ -52,11 +52,13 @@ pub struct Upstream {
     check_now: Notify,
 }
 
-/// A connection to one member. It is opened when it is needed.
+/// The connections to one member. They are opened when they are needed.
 pub struct Link {
     pub url: String,
     pub connector: Connector,
     client: Grpc<Channel>,
+    /// A separate connection, so that watches cannot use up the streams for other calls.
+    watch_client: Grpc<Channel>,
 }
 
 impl Upstream {
@@ -183,15 +185,16 @@ impl Link {
             settings = settings.keep_alive_timeout(flags.dial_keepalive_timeout);
         }
         let (_, response_bytes_max) = flags.message_limits();
-        let client =
-            Grpc::new(settings.connect_with_connector_lazy(connector.clone())).max_decoding_message_size(response_bytes_max);
-        Ok(Arc::new(Self { url, connector, client }))
+        let connect =
+            || Grpc::new(settings.connect_with_connector_lazy(connector.clone())).max_decoding_message_size(response_bytes_max);
+        let (client, watch_client) = (connect(), connect());
+        Ok(Arc::new(Self { url, connector, client, watch_client }))
     }
 
     /// Starts a call, with one attempt.
     pub async fn open(&self, call: &Call, requests: BoxStream<'static, Bytes>) -> Result<Streaming<Bytes>, Status> {
         let path = call.path.parse().map_err(|_| Status::unimplemented("malformed method name"))?;
-        let mut client = self.client.clone();
+        let mut client = if call.method() == "Watch" { self.watch_client.clone() } else { self.client.clone() };
         client.ready().await.map_err(|error| Status::from_error(error.into()))?;
         let request = Request::from_parts(call.metadata.clone(), Extensions::new(), Requests(requests));
         Ok(client.streaming(request, path, Unchanged).await?.into_inner())
