@@ -172,6 +172,9 @@ impl<'a> Writer<'a> {
     /// Connects to the endpoints in turn. Fails if the prefix has keys.
     async fn connect(context: &Context, prefix: &'a str, remedy: &str) -> Result<Self, CliError> {
         context.output()?;
+        if prefix.is_empty() {
+            return Err(CliError::new(Kind::InvalidInput, "--prefix must not be empty: the cleanup would delete all keys"));
+        }
         let mut global = context.global.clone();
         complete_password(&global.user, &mut global.password).map_err(general)?;
         let (mut connections, mut rotated) = (Vec::new(), global.clone());

@@ -17,6 +17,7 @@ async fn used_prefix_and_unknown_load_are_refused() {
     for (verb, flag, code, text) in [
         ("perf", "--prefix=p/", 3, "prefix \"p/\" has keys. Delete with 'etcdctl del --prefix p/' first"),
         ("datascale", "--prefix=p/", 3, "prefix \"p/\" has keys. Delete with etcdctl del --prefix p/ first"),
+        ("perf", "--prefix=", 3, "--prefix must not be empty: the cleanup would delete all keys"),
         ("perf", "--load=xs", 4, "unknown load option xs"),
     ] {
         let outcome = run(&mut etcdctl(&cluster.endpoints(), &["check", verb, flag])).await;
