@@ -19,6 +19,7 @@ pub fn operand(path: &[String], position: usize) -> Option<Operand> {
         ("get" | "del" | "watch" | "cp" | "mv", _, 0 | 1) => Operand::Key,
         ("put" | "cas" | "edit" | "log" | "wait" | "lock" | "elect", _, 0) => Operand::Key,
         ("role", "grant-permission", 2 | 3) | ("role", "revoke-permission", 1 | 2) => Operand::Key,
+        ("quota", "set" | "remove", 0) => Operand::Key,
         ("ls" | "tree" | "diff" | "export" | "du", _, 0) => Operand::Prefix,
         (_, "add" | "list" | "grant", _) => return None,
         ("member" | "move-leader", _, 0) => Operand::Member,

@@ -47,6 +47,9 @@ impl Scope {
         let mut words = Vec::new();
         for token in tokens {
             let mut word = self.word(token)?;
+            if word.is_empty() && token.text.contains('$') && tokens.iter().any(|token| token.text == "del") {
+                return Err(invalid(format!("{} is empty, and could select all keys", token.text)));
+            }
             if self.begins_with_key(token) {
                 word.insert(0, ABSOLUTE_MARK);
                 word.insert(0, DATA_MARK);
