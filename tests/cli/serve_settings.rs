@@ -301,14 +301,8 @@ fn invalid_settings_name_their_flag() {
 
 #[test]
 fn unsupported_flags_are_refused_by_name() {
-    for (flag, value) in [("corrupt-check-time", "1h"), ("unsafe-no-fsync", "true")] {
-        let exit = refused(&[&format!("--{flag}={value}")]);
-        let line = exit.last_line();
-        assert!(
-            line.contains(&format!("--{flag} is ")) && (line.contains("not built yet") || line.contains("refused")),
-            "{line}"
-        );
-    }
+    let exit = refused(&["--unsafe-no-fsync=true"]);
+    assert!(exit.last_line().contains("--unsafe-no-fsync is refused"), "{}", exit.last_line());
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub struct Args {
     /// Count only the keys with this prefix
     prefix: Option<OsString>,
     /// Levels of paths to show below the prefix
-    #[arg(short, long, value_name = "LEVELS", default_value = "1")]
+    #[arg(long, value_name = "LEVELS", default_value = "1")]
     depth: u32,
 }
 

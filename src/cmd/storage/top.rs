@@ -22,7 +22,7 @@ pub struct Args {
     #[arg(long)]
     cluster: bool,
     /// Levels of paths in a prefix
-    #[arg(short, long, value_name = "LEVELS", default_value = "2")]
+    #[arg(long, value_name = "LEVELS", default_value = "2")]
     depth: u32,
     /// Prefixes and clients to show
     #[arg(long, value_name = "COUNT", default_value = "10")]

@@ -18,7 +18,11 @@ fn run(member: &Member, line: &str) {
 
 #[tokio::test]
 async fn no_metric_stays_at_zero() {
-    let cluster = Cluster::start(3, &["--metrics=extensive", "--election-timeout=3000"]).await;
+    let cluster = Cluster::start(
+        3,
+        &["--metrics=extensive", "--election-timeout=3000", "--quota-backend-bytes=1000000", "--compact-hash-check-time=1s"],
+    )
+    .await;
     let leader = &cluster.members[cluster.leader().await];
     let mut clients = Clients::to(&leader.endpoint()).await;
     let _watch = StoreWatch::from(&clients, 1).await.unwrap();
