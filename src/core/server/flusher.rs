@@ -58,8 +58,11 @@ const GROWTH_PART: u64 = 8;
 const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
-/// Rows deleted in one slice of the sweep.
-const SWEEP_ROWS: usize = 5_000;
+/// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
+/// They grow with the writes, so that the sweep keeps up.
+const SWEEP_ROWS_MIN: usize = 500;
+const SWEEP_ROWS_MAX: usize = 5_000;
+const SWEEP_ROWS_PER_CHANGE: usize = 8;
 
 /// Requests flushes, and shows the size of the disk file.
 #[derive(Clone)]
@@ -307,7 +310,8 @@ impl Flusher {
         let Some((closed, slice)) = self.close(on_disk) else { return Ok(None) };
         let ClosedGeneration { generation, state, applied, revision: main_revision } = closed;
         let (versions, started) = (generation.len(), self.clock.now());
-        let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, SWEEP_ROWS)).transpose()?;
+        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
+        let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)).transpose()?;
         let flush = Flush::new(state, generation, rows);
         Ok(Some(Flushing { flush, applied, main_revision, slice, versions, started }))
     }

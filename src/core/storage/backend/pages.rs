@@ -27,7 +27,7 @@
 
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
-/// In larger files only branches are checked and not leaves, so that a start does not take minutes.
+/// In larger files the pages of the tables are not checked, so that a start does not take minutes.
 pub(super) const LEAVES_BYTES_MAX: u64 = 4 << 30;
 /// Maximum number of adjacent pages that are read at once.
 const RUN_PAGES: usize = 64;
