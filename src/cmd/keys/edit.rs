@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub async fn run(self, Session { client, output }: &Session, endpoints: &[String]) -> Result<(), CliError> {
         let key = key::bytes(self.name);
         let old = requests::get(client, &key, 0).await?.0.unwrap_or(KeyValue { key, ..Default::default() });
         if old.value.contains(&0) || str::from_utf8(&old.value).is_err() {
@@ -47,7 +47,7 @@ impl Args {
         if self.dry_run {
             return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
         }
-        let revision = save(client, &old, new, &file).await.map_err(|error| {
+        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| {
             file.disable_cleanup(true);
             error.wrapped(|text| format!("{text}; your text is in {}", file.display()))
         })?;
@@ -73,7 +73,7 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
 }
 
 /// Writes the value if the key is unchanged, and returns the new revision.
-async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path) -> Result<i64, CliError> {
+async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoints: &[String]) -> Result<i64, CliError> {
     let write = requests::set_value(&old.key, new, old.mod_revision != 0);
     let reply = requests::run_if(client, vec![requests::modified_at(&old.key, old.mod_revision)], vec![write]).await?;
     if reply.succeeded {
@@ -83,7 +83,12 @@ async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path) -> Resul
     let change = text_diff::lines(&old.value, &now.value, Decode::Auto, console::colors_enabled_stderr());
     note(format_args!("The other change:\n{change}"));
     let (key, verb) = (quote(&old.key), if now.mod_revision == 0 { "deleted" } else { "changed" });
-    let command = format!("quorate cas {} --if-mod-rev {} --file {}", shell_word(&old.key), now.mod_revision, file.display());
+    // The command must reach the same cluster. A flag beside one of these variables is an error.
+    let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"].iter().any(|name| env::var_os(name).is_some());
+    let cluster =
+        if is_in_environment { String::new() } else { format!(" --endpoints {}", shell_word(endpoints.join(",").as_bytes())) };
+    let command =
+        format!("quorate cas{cluster} --if-mod-rev {} --file {} -- {}", now.mod_revision, file.display(), shell_word(&old.key));
     Err(CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it"))
         .hint(format!("Merge the other change into that file, then run:\n  {command}")))
 }

@@ -18,6 +18,7 @@ use crate::cmd::{
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+use rustix::{fs::OFlags, process::geteuid};
 use serde_json::json;
 use std::{
     ffi::OsString,
@@ -155,16 +156,14 @@ impl Checkpoint {
 
 /// Opens a file to append after its first `valid` bytes. Values may be secret, so it is private.
 fn open(path: &Path, valid: u64) -> io::Result<File> {
-    let file = match File::options().append(true).create_new(valid == 0).mode(0o600).open(path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            let found = fs::symlink_metadata(path)?;
-            if !found.is_file() || found.uid() != rustix::process::geteuid().as_raw() || found.mode() & 0o077 != 0 {
-                return Err(io::Error::other("it exists and is not a private file of this user; remove it"));
-            }
-            File::options().append(true).open(path)?
-        }
-        opened => opened?,
-    };
+    let not_private = || io::Error::other("it exists and is not a private file of this user; remove it");
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    let opened = File::options().append(true).create(valid == 0).mode(0o600).custom_flags(flags).open(path);
+    let file = opened.map_err(|error| if path.is_symlink() { not_private() } else { error })?;
+    let found = file.metadata()?;
+    if !found.is_file() || found.nlink() != 1 || found.uid() != geteuid().as_raw() || found.mode() & 0o077 != 0 {
+        return Err(not_private());
+    }
     file.try_lock().map_err(|error| io::Error::other(format!("another export may be writing it: {error}")))?;
     if file.metadata()?.len() < valid {
         return Err(io::Error::other("it is shorter than the interrupted export left it"));

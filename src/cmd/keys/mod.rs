@@ -58,7 +58,7 @@ impl Verb {
         match self {
             Self::Ls(args) => args.run(session).await,
             Self::Tree(args) => args.run(session).await,
-            Self::Edit(args) => args.run(session).await,
+            Self::Edit(args) => args.run(session, &context.global.endpoints).await,
             Self::Cas(args) => args.run(session).await,
             Self::Cp(args) => args.run(session, copy::Mode::Copy).await,
             Self::Mv(args) => args.run(session, copy::Mode::Move).await,

@@ -44,11 +44,12 @@ impl Scope {
 
     /// Parses a command, and makes its keys absolute.
     pub fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
+        let changes_ranges = tokens.iter().any(|token| matches!(token.text, "del" | "mv" | "cp"));
         let mut words = Vec::new();
         for token in tokens {
             let mut word = self.word(token)?;
-            if word.is_empty() && token.text.contains('$') && tokens.iter().any(|token| token.text == "del") {
-                return Err(invalid(format!("{} is empty, and could select all keys", token.text)));
+            if changes_ranges {
+                self.refuse_empty_variables(token)?;
             }
             if self.begins_with_key(token) {
                 word.insert(0, ABSOLUTE_MARK);
@@ -88,8 +89,18 @@ impl Scope {
 
     /// Returns the absolute key that a token stands for.
     pub fn key_of(&self, token: &Token<'_>) -> Result<Vec<u8>, CliError> {
+        self.refuse_empty_variables(token)?;
         let word = self.word(token)?;
         Ok(if self.begins_with_key(token) { word } else { self.key(&word) })
+    }
+
+    /// An empty variable in a prefix selects more keys than the script means.
+    fn refuse_empty_variables(&self, token: &Token<'_>) -> Result<(), CliError> {
+        let mut names = token.text.split('$').skip(1).map(|rest| split_name(rest).0);
+        match names.find(|name| self.variable(name).is_ok_and(|value| value.is_empty())) {
+            Some(name) if !token.text.starts_with('\'') => Err(invalid(format!("${name} is empty, and could select all keys"))),
+            _ => Ok(()),
+        }
     }
 
     /// Whether a token begins with a key from an earlier result. Such a key is already absolute.

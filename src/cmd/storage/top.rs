@@ -80,7 +80,7 @@ impl Args {
         let rows = sums.into_iter().take(self.limit).map(|(name, sum)| {
             row![
                 "kind" => kind,
-                "name" => Cell::Key(name.clone()),
+                "name" => Cell::Key(if name.is_empty() { "(no prefix)".into() } else { name.clone() }),
                 "reads" => sum.reads,
                 "writes" => sum.writes,
                 "read_bytes" => Cell::Size(sum.read_bytes.cast_signed()),

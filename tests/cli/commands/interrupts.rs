@@ -15,6 +15,8 @@ async fn export_resumes_at_its_revision() {
     terminal.expect("Continue with --resume.").await;
     assert_eq!(terminal.exit_code().await, Some(130));
     assert_eq!(run(&cluster, "ls out*; quorate del k399; printf torn >>out.partial").await, "out.partial\nout.resume\n1\n");
+    let public = "chmod 644 out.partial; quorate export --file out --resume 2>&1; chmod 600 out.partial";
+    assert!(run(&cluster, public).await.contains("not a private file"));
     assert!(run(&cluster, "quorate export k1 --file out --resume").await.contains("another cluster, prefix or revision"));
     let resumed = run(&cluster, "quorate export --file out --resume; cmp in out; ls out*").await;
     assert_eq!(resumed, "Exported 300 keys at revision 6\nout\n");
