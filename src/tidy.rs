@@ -77,7 +77,7 @@ const CMD_MAY_USE: &[&str] = &[
 /// [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
 const PURE: &[&str] =
     &["key_range", "limits", "message_json", "raft", "revision", "sim::verify", "state", "storage::backend", "watch"];
-const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb.rs", "src/core/storage/backend/pages.rs"];
+const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb", "src/core/storage/backend/pages.rs"];
 const IMPURE_PATHS: &[&str] = &[
     "crossbeam_channel",
     "hyper",
@@ -96,7 +96,7 @@ const IMPURE_PATHS: &[&str] = &[
 
 /// A crate or module, and the path prefixes of the files that may name it.
 const CRATE_USERS: &[(&str, &[&str])] = &[
-    ("heed", &["src/core/storage/backend/lmdb.rs", "src/core/storage/backend/mod.rs"]), // the latter for its error alone
+    ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/mod.rs"]), // the latter for its error alone
     ("zstd", &["src/core/storage/backend/compression.rs"]),
     ("raft", &["src/core/raft/"]),
     ("raft_engine", &["src/core/storage/wal/"]),
@@ -485,7 +485,7 @@ fn pure_parts_have_no_side_effects() {
     let mut violations = Vec::new();
     for file in sources() {
         let is_pure = file.in_core().is_some_and(|module| PURE.iter().any(|pure| is_within(&module, pure)));
-        let is_pure = is_pure && !IMPURE_FILES.contains(&file.name.as_str());
+        let is_pure = is_pure && !IMPURE_FILES.iter().any(|start| file.name.starts_with(start));
         for path in file.named().into_iter().filter(|_| is_pure) {
             if IMPURE_PATHS.iter().any(|impure| is_within(&path, impure)) {
                 violations.push(format!("{}: {path}", file.name));

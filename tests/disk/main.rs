@@ -10,12 +10,13 @@
 //! ```
 //!
 //! A member without threads and network ([`member`]) executes a random [`workload`]: it writes log
-//! entries, flushes, compacts, defragments, installs snapshots and restarts. Three kinds of tests
-//! use it:
+//! entries, flushes, compacts, packs, defragments, installs snapshots and restarts.
+//! Four kinds of tests use it:
 //!
 //! - [`crash`] cuts the power after every recorded event and opens what is left. Everything that
 //!   was guaranteed must be there. Opening is recorded too, and interrupted in the same way.
 //! - [`errors`] lets the n-th call of each kind fail, for every n.
+//! - [`repair`] cuts the power during a repair.
 //! - [`damage`] changes files while no member is running.
 //!
 //! `QUORATE_DISK_SEEDS=a..b` selects the seeds and removes the limits of a normal run.
@@ -30,4 +31,5 @@ mod interpose;
 mod member;
 mod power;
 mod reference;
+mod repair;
 mod workload;

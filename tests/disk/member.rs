@@ -251,6 +251,10 @@ impl Member {
         let more = self.machine.flush(SWEEP_ROWS)?;
         self.durable = next;
         self.tracker.states(vec![self.durable.clone()]);
+        // Small steps, so that crashes and other flushes happen between them.
+        for _ in 0..3 {
+            self.machine.backend.state().durable.pack(4000).map_err(text)?;
+        }
         Ok(more)
     }
 
@@ -297,7 +301,7 @@ impl Member {
     }
 }
 
-fn copy_rows(from: &dyn Durable, to: &Lmdb) -> Result<(), String> {
+pub fn copy_rows(from: &dyn Durable, to: &dyn Durable) -> Result<(), String> {
     let mut rows = Vec::new();
     each_row(from.read().map_err(text)?.as_ref(), |table, key, value| rows.push((table, key.to_vec(), value.to_vec())))?;
     // In more than one commit, like a large snapshot.

@@ -6,13 +6,17 @@ use bytes::Bytes;
 use quorate::core::{
     raft::{HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite},
     startup::open_member,
-    state::apply::{Command, Proposal},
+    state::{
+        apply::{Command, Proposal},
+        quota::QuotaChange,
+    },
     storage::wal::FileSizes,
 };
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RequestOp, TxnRequest,
     request_op::Request,
 };
+use quorate_proto::storage::Quota;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::{
@@ -145,7 +149,11 @@ fn put(rng: &mut StdRng) -> PutRequest {
 
 fn command(rng: &mut StdRng, index: u64) -> Command {
     match rng.random_range(0..100) {
-        0..60 => Command::Put(put(rng)),
+        0..56 => Command::Put(put(rng)),
+        56..60 => {
+            let quota = Quota { prefix: "key 00".into(), keys_max: rng.random_range(0..8), ..Quota::default() };
+            Command::Quota(QuotaChange { quota, counted_at: 0 })
+        }
         60..70 => {
             let range_end = if rng.random_bool(0.1) { Bytes::from_static(b"key 02") } else { Bytes::new() };
             Command::DeleteRange(DeleteRangeRequest { key: key(rng), range_end, prev_kv: false })

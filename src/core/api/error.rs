@@ -12,6 +12,9 @@ use crate::core::{
     storage::backend::BackendError,
 };
 
+/// Begins the text of each refusal by the quota of a prefix.
+pub const PREFIX_QUOTA_EXCEEDED: &str = "quorate: prefix quota exceeded";
+
 /// An error that clients can receive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApiError {

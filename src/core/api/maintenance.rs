@@ -148,7 +148,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         let server = self.server.clone();
-        if let Some((hash, compact_revision)) = server.compact_hashes().get(revision).await {
+        if let Some((hash, compact_revision)) = server.compact_hashes().get_full(revision).await {
             let header = header::at(&server, 0);
             return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: revision }));
         }

@@ -3,6 +3,9 @@
 //! Like etcd, a member keeps the hashes of its last ten compactions and answers HashKV for these
 //! revisions from them. So members can be compared at a revision that all of them have compacted.
 //!
+//! Such a hash reads all data. So a large database computes it only after enough revisions. At the
+//! compactions in between it hashes the compacted changes, which HashKV does not use.
+//!
 //! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
 //! that compaction waits for the hash, because changes under an open view would make the file grow.
 
@@ -14,12 +17,20 @@ use tokio::sync::watch;
 
 use super::{FlushSignal, SweepProgress};
 use crate::core::{
-    state::mvcc::{View, hash_view},
+    state::mvcc::{View, hash_changes_in, hash_view},
     storage::backend::{Backend, BackendError, Pin},
 };
 
 /// Number of hashes kept. Source: etcd.
 const HASHES_MAX: usize = 10;
+
+/// Up to this size, each compaction hashes all data.
+const SMALL_BYTES: u64 = 128 << 20;
+/// Above it, this many bytes are hashed per revision on average.
+const BYTES_PER_REVISION: u64 = 4096;
+/// Takes the place of the compact revision for a hash of changes. So it is never compared with a hash
+/// of all data.
+const CHANGES_ONLY: i64 = i64::MIN;
 
 struct Hash {
     revision: i64,
@@ -33,6 +44,7 @@ struct Job {
     /// Keeps long keys from being deleted by other sweeps while this job waits.
     _pin: Pin,
     compact_revision: i64,
+    is_full: bool,
     value: watch::Sender<Option<u32>>,
     /// Must be the last field: it is dropped after the view is closed.
     _sweep: SweepOnDrop,
@@ -91,7 +103,7 @@ impl HashJobs {
 
 impl Job {
     fn run(self) -> Result<(), BackendError> {
-        let hash = hash_view(&self.view, self.compact_revision)?;
+        let hash = if self.is_full { hash_view } else { hash_changes_in }(&self.view, self.compact_revision)?;
         // No request may be waiting for it any more.
         let _ = self.value.send(Some(hash));
         Ok(())
@@ -117,16 +129,22 @@ impl CompactHashes {
             tracing::warn!(%error, revision, "no hash of a compacted revision");
             return;
         }
+        let is_full = is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
         let (value, computed) = watch::channel(None);
-        match self.jobs.try_send(Job { view, _pin: pin, compact_revision: previous, value, _sweep: sweep_on_drop }) {
+        match self.jobs.try_send(Job { view, _pin: pin, compact_revision: previous, is_full, value, _sweep: sweep_on_drop }) {
             Ok(()) => {}
             Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
         }
         let mut hashes = self.hashes.lock();
-        hashes.push_back(Hash { revision, compact_revision: previous, value: computed });
+        hashes.push_back(Hash { revision, compact_revision: if is_full { previous } else { CHANGES_ONLY }, value: computed });
         if hashes.len() > HASHES_MAX {
             hashes.pop_front();
         }
+    }
+
+    /// Like [`Self::get`], but only for a hash of all data.
+    pub async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
+        self.get(revision).await.filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)
     }
 
     /// Returns the hash made by the compaction at exactly `revision`, and the compact revision
@@ -140,5 +158,22 @@ impl CompactHashes {
         // An error means that the thread has ended because the member stops.
         let computed = value.wait_for(Option::is_some).await.ok()?;
         computed.map(|hash| (hash, compact_revision))
+    }
+}
+
+/// Periods are powers of two, so that members with different sizes have common ones.
+fn is_full_hash_due(bytes: u64, previous: i64, revision: i64) -> bool {
+    let period = (bytes / BYTES_PER_REVISION).next_power_of_two().cast_signed();
+    bytes <= SMALL_BYTES || previous.div_euclid(period) != revision.div_euclid(period)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn larger_databases_hash_all_data_less_often() {
+        let hashes = |bytes| (0..1000).filter(|at| is_full_hash_due(bytes, at * 10_000, (at + 1) * 10_000)).count();
+        assert_eq!([1 << 20, 1 << 30, 8 << 30].map(hashes), [1000, 38, 4]);
     }
 }

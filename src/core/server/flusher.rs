@@ -6,7 +6,8 @@
 //! - its small rows, with the applied index;
 //! - one slice of the sweep, which deletes compacted records.
 //!
-//! The raft log may be cut only below a completed flush.
+//! The raft log may be cut only below a completed flush. Between flushes, the thread packs records
+//! and runs defragmentations.
 //!
 //! **Open snapshots.** A commit copies the pages it changes. Old pages are reused only when no open
 //! snapshot needs them. While an old snapshot is open, for example during a transfer to another
@@ -58,6 +59,8 @@ const GROWTH_PART: u64 = 8;
 const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
+/// One step packs at most this part of the data.
+const PACK_STEP_PART: usize = 64;
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
 /// They grow with the writes, so that the sweep keeps up.
 const SWEEP_ROWS_MIN: usize = 500;
@@ -238,8 +241,9 @@ impl Flusher {
                 return Ok(());
             }
             let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
+            let has_work = more || is_defragmenting || self.pack()?;
             self.measure_disk()?;
-            let wait = match more || is_defragmenting {
+            let wait = match has_work {
                 true => Duration::ZERO,
                 false if self.is_growing() => FLUSH_INTERVAL_GROWING,
                 false => FLUSH_INTERVAL,
@@ -274,6 +278,20 @@ impl Flusher {
         let until = self.clock.now() + time;
         while self.defragment_step(DEFRAGMENT_STEP_BYTES)? {
             if self.clock.now() >= until || self.signal.is_stopped() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Packs records until the next flush is due. Returns whether there may be more to pack.
+    fn pack(&self) -> Result<bool> {
+        let (durable, until) = (Arc::clone(&self.backend.state().durable), self.clock.now() + FLUSH_INTERVAL);
+        // A step needs new pages before it frees the old ones.
+        let step = (self.signal.disk_sizes().in_use as usize / PACK_STEP_PART).min(DEFRAGMENT_STEP_BYTES);
+        let has_space = || self.files.disk_space().is_none_or(|disk| disk.free > 8 * step as u64);
+        while durable.grown_under_snapshot() == 0 && has_space() && durable.pack(step)? {
+            if !self.woken.is_empty() || self.clock.now() >= until {
                 return Ok(true);
             }
         }

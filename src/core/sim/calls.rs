@@ -15,7 +15,14 @@ use super::{
     },
 };
 use crate::core::{
-    api::{auth::AuthService, credentials::RequestCredentials, error::ApiError, kv, lease::LeaseService, range::range},
+    api::{
+        auth::AuthService,
+        credentials::RequestCredentials,
+        error::{ApiError, PREFIX_QUOTA_EXCEEDED},
+        kv,
+        lease::LeaseService,
+        range::range,
+    },
     server::ServerHandle,
 };
 
@@ -131,6 +138,8 @@ pub fn reencode<M: Message + Default>(reply: &impl Message) -> M {
 pub fn outcome(status: &Status) -> Outcome {
     let text = status.message().to_owned();
     match status.code() {
+        // The model has no quotas, so it only checks that the request had no effect.
+        _ if text.starts_with(PREFIX_QUOTA_EXCEEDED) => Outcome::Failed(text),
         // The request was refused and had no effect.
         Code::InvalidArgument
         | Code::OutOfRange

@@ -35,6 +35,8 @@ pub enum Kind {
     Defragment,
     /// A member replaces its state and log by a snapshot. Happens only in the scenario `repairs`.
     Repair,
+    /// An operator changes the quota of the clients' prefix. Happens only in the scenario `quotas`.
+    Quota,
     /// Operators change the membership. They act on their own, so this kind has no weight.
     Members,
     /// Clients act as users, and administrators change permissions. Not a fault, but it can be
@@ -65,7 +67,7 @@ pub const WEIGHTS: [(u32, Kind); 14] = [
 ];
 
 impl Kind {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,
@@ -81,6 +83,7 @@ impl Kind {
         Self::Transfer,
         Self::Defragment,
         Self::Repair,
+        Self::Quota,
         Self::Members,
         Self::Users,
         Self::LostDisk,
@@ -104,6 +107,7 @@ impl Kind {
             Self::Transfer => "transfer",
             Self::Defragment => "defragment",
             Self::Repair => "repair",
+            Self::Quota => "quota",
             Self::Members => "members",
             Self::Users => "users",
             Self::LostDisk => "lost-disk",

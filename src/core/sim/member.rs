@@ -38,7 +38,7 @@ use crate::core::{
         peers_of, publish, run_background_jobs,
     },
     state::{
-        apply::{Applier, SharedState},
+        apply::{Applier, Command, SharedState},
         membership,
     },
     storage::backend::{Backend, BackendError},
@@ -470,6 +470,12 @@ impl Process {
             self.assembly.server.auth().token_expiry.take_due();
         }
         self.pool.run();
+    }
+
+    /// Proposes a command whose outcome does not matter.
+    pub fn propose(&mut self, command: Command) {
+        let server = self.assembly.server.clone();
+        self.pool.spawn(async move { drop(server.propose(command).await) });
     }
 
     pub fn watch(&mut self) -> StepResult {

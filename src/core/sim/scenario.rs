@@ -63,10 +63,12 @@ pub enum Scenario {
     Users,
     /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders change.
     Repairs,
+    /// Not an etcd bug: a quota refuses writes while members crash, catch up and are repaired.
+    Quotas,
 }
 
 impl Scenario {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -89,6 +91,7 @@ impl Scenario {
         Self::Snapshots,
         Self::Users,
         Self::Repairs,
+        Self::Quotas,
     ];
 
     /// Returns the name on the command line.
@@ -116,6 +119,7 @@ impl Scenario {
             Self::Snapshots => "snapshots",
             Self::Users => "users",
             Self::Repairs => "repairs",
+            Self::Quotas => "quotas",
         }
     }
 
@@ -141,6 +145,7 @@ impl Scenario {
             Self::Snapshots => &["sender compacted and defragmented"],
             Self::Users => &["snapshot with users"],
             Self::Repairs => &["repaired"],
+            Self::Quotas => &["over quota"],
         }
     }
 
@@ -154,6 +159,10 @@ impl Scenario {
                 plan.weights = vec![(3, Kind::Crash), (1, Kind::CrashAll)];
                 plan.flush = MILLIS..200 * MILLIS;
                 plan.flush_pause = MILLIS..50 * MILLIS;
+            }
+            Self::Quotas => {
+                plan.weights =
+                    vec![(6, Kind::Quota), (2, Kind::Crash), (1, Kind::Partition), (1, Kind::Defragment), (1, Kind::Repair)];
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);

@@ -37,6 +37,7 @@ use tokio::{
 pub use crate::core::server::Stop;
 pub use joining::JoinError;
 pub use opening::{OpenedMember, open_member};
+pub use repair::replace_state_and_log;
 
 use self::{
     ports::{BoundPorts, Monitoring, ServingPorts},

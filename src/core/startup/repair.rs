@@ -23,7 +23,7 @@ use crate::core::{
     server::NewStateFile,
     state::apply::read_applied,
     storage::{
-        backend::{DAMAGE_REMEDY, Table},
+        backend::{DAMAGE_REMEDY, Durable, Table},
         data_dir::{
             DataDir,
             notes::{self, LastRun},
@@ -105,13 +105,19 @@ impl Repair {
             state.commit(&mut |batch| rows.iter().try_for_each(|(key, value)| batch.append(table, key, value))).map_err(text)
         })
         .await?;
-        let applied = read_applied(&*state.read().map_err(text)?).map_err(text)?;
-        file.install().map_err(text)?;
-        EngineLog::recreate(self.dir.log()).and_then(|log| start_after_repair(&log, &applied, self.own)).map_err(text)?;
+        let index = replace_state_and_log(&self.dir, file, &*state, self.own).map_err(text)?;
         peer.report(true).await?;
-        tracing::info!(index = applied.index, "this member is repaired");
+        tracing::info!(index, "this member is repaired");
         Ok(true)
     }
+}
+
+/// Installs a fetched state in a directory that is marked as damaged. Returns its applied index.
+pub fn replace_state_and_log(dir: &DataDir, file: NewStateFile, state: &dyn Durable, member: u64) -> Result<u64, ServeError> {
+    let applied = read_applied(&*state.read()?)?;
+    file.install()?;
+    start_after_repair(&EngineLog::recreate(dir.log())?, &applied, member)?;
+    Ok(applied.index)
 }
 
 fn text(error: impl ToString) -> String {

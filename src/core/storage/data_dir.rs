@@ -34,8 +34,8 @@ use super::{
 };
 
 /// Version of the directory layout that this program writes.
-/// Since 2, records may be compressed.
-const LAYOUT: u32 = 2;
+/// Since 2, records may be compressed. Since 3, they may be in a second tree.
+const LAYOUT: u32 = 3;
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -78,3 +78,20 @@ async fn alarm_for_one_large_put_ends() {
     wait_until(WITHIN, "the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
     txn(&mut clients, [put_op("small", "")]).await.unwrap();
 }
+
+/// Regression: compactions left pages three quarters empty, and new records could not use the gaps.
+#[tokio::test]
+async fn gaps_of_compacted_records_are_reused() {
+    let cluster = Cluster::start(1, &["--compression=false"]).await;
+    let mut clients = cluster.clients().await;
+    for batch in 0..40 {
+        assert!(put_batch(&mut clients, batch).await);
+    }
+    compact_all(&mut clients).await;
+    let full = clients.status().await.unwrap().db_size_in_use;
+    for batch in 0..40 {
+        txn(&mut clients, (0..100).step_by(2).map(|at| put_op(format!("{batch:04}/{at:02}"), [1; 700]))).await.unwrap();
+    }
+    compact_all(&mut clients).await;
+    wait_until(WITHIN, "the pages are full", async || clients.status().await.unwrap().db_size_in_use < full + full / 6).await;
+}

@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::response::{self, INDEX};
 use crate::core::{
-    api::error::ApiError,
+    api::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
     server::Unavailable,
     state::{
         refusal::{AuthRefusal, Refusal},
@@ -129,6 +129,9 @@ impl From<Status> for Error {
         let is = |error: ApiError| error.code_and_text().1 == status.message();
         if DENIALS.into_iter().any(is) {
             return Self::denied();
+        }
+        if status.message().starts_with(PREFIX_QUOTA_EXCEEDED) {
+            return Self::new(StatusCode::FORBIDDEN, status.message());
         }
         let statuses = [
             (ApiError::RequestTooLarge, StatusCode::PAYLOAD_TOO_LARGE),

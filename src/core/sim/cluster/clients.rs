@@ -8,6 +8,7 @@ use super::{
         verify::history::{Call, Operation, Outcome},
     },
     Cluster, Event, Phase,
+    quotas::is_over_quota,
     users::is_rate_limited,
 };
 
@@ -203,7 +204,10 @@ impl Cluster {
             self.trace.record(self.now, "transaction reads compacted", &[number as u64]);
         }
         self.trace.log(self.now, || format!("call {number}: {outcome:?}"));
-        let excused = is_rate_limited(&operation.call, &outcome);
+        if is_over_quota(&outcome) {
+            self.trace.record(self.now, "over quota", &[number as u64]);
+        }
+        let excused = is_over_quota(&outcome) || is_rate_limited(&operation.call, &outcome);
         let begun = operation.begun;
         operation.outcome = outcome.clone();
         self.note_users(number, &outcome);

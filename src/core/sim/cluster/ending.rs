@@ -136,6 +136,7 @@ impl Cluster {
             return self.schedule_after(100 * MILLIS, Event::Ending(EndingEvent::AtRest(until)));
         }
         self.compare_lists(&current);
+        self.check_quotas(&current);
         for at in current {
             let member = &self.members[at];
             if let Some(users) = &mut self.history.users {

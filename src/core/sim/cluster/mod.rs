@@ -22,6 +22,7 @@ mod lost_quorum;
 mod machines;
 mod nemesis;
 mod operator;
+mod quotas;
 mod repairs;
 mod steps;
 mod users;

@@ -152,6 +152,7 @@ impl Cluster {
             Kind::Transfer => self.transfer_leadership(at),
             Kind::Defragment => self.defragment(at),
             Kind::Repair => self.begin_repair(at),
+            Kind::Quota => self.set_quota(at),
             Kind::Members | Kind::Users | Kind::LostDisk => {
                 unreachable!("operators and administrators do these, which have no weight among the others")
             }

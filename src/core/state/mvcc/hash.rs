@@ -68,8 +68,7 @@ pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
     let mut hash = crc32c::crc32c(BUCKET);
     view.records(Revision::default(), |at, tombstone, record| {
         if at.main > compact || is_hashed(view, at, tombstone, record, newest_until)? {
-            hash = crc32c::crc32c_append(hash, at.record_key(tombstone).as_ref());
-            hash = crc32c::crc32c_append(hash, record);
+            hash = add_record(hash, at, tombstone, record);
         }
         Ok(true)
     })?;
@@ -87,11 +86,25 @@ pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32
                 return Ok(false);
             }
             bytes += record.len();
-            hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, at.record_key(tombstone).as_ref()), record);
+            hash = add_record(hash, at, tombstone, record);
             Ok(true)
         })?;
     }
     Ok((after >= store.compact_revision()).then_some(hash))
+}
+
+/// Like [`hash_changes`], from one view that was opened before the changes were swept.
+pub fn hash_changes_in(view: &View, after: i64) -> Result<u32> {
+    let mut hash = 0;
+    view.records(Revision::new(after + 1, 0), |at, tombstone, record| {
+        hash = add_record(hash, at, tombstone, record);
+        Ok(true)
+    })?;
+    Ok(hash)
+}
+
+fn add_record(hash: u32, at: Revision, tombstone: bool, record: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c_append(hash, at.record_key(tombstone).as_ref()), record)
 }
 
 /// Whether a record at or below the compact revision is hashed.

@@ -28,7 +28,7 @@ mod write_txn;
 pub use compact::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, SweptRow, plan_sweep};
 pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
-pub use hash::{KvHash, hash_changes, hash_kv, hash_state, hash_view};
+pub use hash::{KvHash, hash_changes, hash_changes_in, hash_kv, hash_state, hash_view};
 pub use kv_list::{KVS_FIELD, KvList};
 pub use range::{
     Admission, RangeBudget, RangeOptions, RangeResult, ResultSize, SortBy, fits_in_budget, run_range, run_range_if,

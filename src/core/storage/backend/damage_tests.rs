@@ -134,3 +134,24 @@ fn lock_file_is_allocated_before_it_is_mapped() {
     drop(Lmdb::open(&path).unwrap());
     assert_eq!(std::fs::metadata(&lock).unwrap().len(), before.len(), "LMDB asks for no more");
 }
+
+/// Regression test: a smaller count of rows in the header of a leaf hid keys until the next scrub.
+#[test]
+fn damaged_leaf_of_an_open_file_hides_no_rows() {
+    use std::os::unix::fs::FileExt;
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    make(&path);
+    let disk = Lmdb::open(&path).unwrap().read().unwrap();
+    let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
+    let count_at = places(&bytes, b"key 0123\0\x01")[0] / page_bytes * page_bytes + 12;
+    let fewer = u16::from_le_bytes([bytes[count_at], bytes[count_at + 1]]) - 2;
+    std::fs::File::options().write(true).open(&path).unwrap().write_all_at(&fewer.to_le_bytes(), count_at as u64).unwrap();
+    assert!(disk.scan(Table::Index, &[]).and_then(Iterator::collect::<Result<Vec<_>>>).unwrap_err().is_damage());
+    for key in (0..KEYS).map(|number| format!("key {number:04}")) {
+        match disk.seek(Table::Index, key.as_bytes()) {
+            Ok(row) => assert!(row.unwrap().0.starts_with(key.as_bytes()), "{key}"),
+            Err(error) => assert!(error.is_damage()),
+        }
+    }
+}

@@ -1,21 +1,30 @@
-//! The backend on disk, with LMDB. Only this file uses the LMDB library.
+//! The backend on disk, with LMDB. Only this module uses the LMDB library.
 //!
 //! - Every commit is synced, except while a restore fills a new file.
 //! - Read transactions are not tied to threads. The reader table is large, because each request
 //!   that reads from disk opens a transaction for a short time.
 //! - LMDB does not detect damaged pages. So each row ends with a checksum over its table, key and
 //!   value, and each read verifies it. The links between pages are checked when the file is opened:
-//!   see [`pages`].
+//!   see [`pages`]. Searches and scans also check the leaves that they use: see [`read`].
 //! - If the disk fails to deliver a mapped page while the member runs, the operating system ends
 //!   the process. No wrong data is returned.
 
-use std::{fs::File, ops::Bound, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
+mod packing;
+mod read;
+mod read_ahead;
+mod records;
+mod removal;
+mod rows;
+mod write;
+
+use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use arc_swap::ArcSwap;
-use heed::{Database, Env, EnvFlags, EnvOpenOptions, PutFlags, RoTxn, RwTxn, WithoutTls, types::Bytes as Raw};
+use heed::{Database, Env, EnvFlags, EnvOpenOptions, RwTxn, WithoutTls, types::Bytes as Raw};
 use parking_lot::Mutex;
 
-use super::{BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Row, Rows, Sizes, Table, pages};
+use self::{packing::Packing, read::LmdbRead, removal::GradualRemoval, write::LmdbBatch};
+use super::{BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -30,21 +39,30 @@ const READER_BYTES: u64 = 64;
 /// With less free space than this, the disk counts as full. A flush needs more.
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
 
-/// `None` is a table that does not exist in files of earlier versions. It is read as empty, and
-/// created when the file is opened for writing.
-type Tables = [Option<Database<Raw, Raw>>; Table::ALL.len()];
-
+/// A B-tree in the file. Each table has one, and [`records`] have two.
+type Tree = Database<Raw, Raw>;
 /// Tables that do not exist in files of earlier versions.
 const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota];
 
 /// An open LMDB file.
 pub struct Lmdb {
     env: Env<WithoutTls>,
-    tables: Tables,
+    file: Arc<OpenFile>,
     snapshots: Snapshots,
-    dictionaries: Arc<Dictionaries>,
+    packing: Mutex<Packing>,
+}
+
+/// What all transactions of a file share.
+struct OpenFile {
+    /// `None` is a tree that does not exist in files of earlier versions. It is read as empty, and
+    /// created when the file is opened for writing.
+    trees: Vec<Option<Tree>>,
+    second_records: Option<Tree>,
+    page_bytes: usize,
+    dictionaries: Dictionaries,
     /// The path of the file, for error messages.
-    place: Arc<str>,
+    place: String,
+    _removal: GradualRemoval,
 }
 
 /// Tracks the oldest open snapshot. There is one `Arc` for each commit, with the file size after
@@ -103,7 +121,7 @@ impl Lmdb {
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
-        let place: Arc<str> = path.display().to_string().into();
+        let place = path.display().to_string();
         pages::check(path).map_err(|error| page_error(error, &place))?;
         allocate_lock_file(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
@@ -111,14 +129,19 @@ impl Lmdb {
         let env = open_env(path, &place, flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
-        let mut open = |table: Table| env.create_database(&mut txn, Some(table.name())).map_err(fault(&place, "open"));
-        let mut tables = Vec::with_capacity(Table::ALL.len());
-        for table in Table::ALL {
-            tables.push(Some(open(table)?));
-        }
+        let mut open = |name| env.create_database(&mut txn, Some(name)).map(Some).map_err(fault(&place, "open"));
+        let trees = Table::ALL.into_iter().map(|table| open(table.name())).collect::<Result<_>>()?;
+        let second_records = open(records::SECOND_TREE)?;
         txn.commit().map_err(fault(&place, "open"))?;
-        let tables = tables.try_into().expect("one database for each table");
-        Ok(Self { snapshots: Snapshots::new(&env), dictionaries: Arc::default(), env, tables, place })
+        Self::new(env, trees, second_records, place)
+    }
+
+    fn new(env: Env<WithoutTls>, trees: Vec<Option<Tree>>, second_records: Option<Tree>, place: String) -> Result<Self> {
+        let removal = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
+        let page_bytes = env.stat().page_size as usize;
+        let file =
+            OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, _removal: removal };
+        Ok(Self { snapshots: Snapshots::new(&env), file: Arc::new(file), packing: Mutex::default(), env })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -130,7 +153,7 @@ impl Lmdb {
     /// # Errors
     /// When the file cannot be opened, is not an LMDB file, or lacks a table.
     pub fn open_read_only(path: &Path) -> Result<Self> {
-        let place: Arc<str> = path.display().to_string().into();
+        let place = path.display().to_string();
         pages::check_all(path).map_err(|error| page_error(error, &place))?;
         // The data directory is locked, so no other process has the file open, and LMDB's lock file
         // is not needed.
@@ -142,14 +165,14 @@ impl Lmdb {
             let opened = env.open_database(&txn, Some(table.name())).map_err(fault(&place, "open"))?;
             if opened.is_none() && !ADDED_LATER.contains(&table) {
                 let detail = format!("it has no table {}", table.name());
-                return Err(BackendError::DamagedFile { path: place.to_string(), detail });
+                return Err(BackendError::DamagedFile { path: place, detail });
             }
             tables.push(opened);
         }
+        let second_records = env.open_database(&txn, Some(records::SECOND_TREE)).map_err(fault(&place, "open"))?;
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
-        let tables = tables.try_into().expect("one database for each table");
-        Ok(Self { snapshots: Snapshots::new(&env), dictionaries: Arc::default(), env, tables, place })
+        Self::new(env, tables, second_records, place)
     }
 }
 
@@ -165,7 +188,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
     let mut map_bytes = MAP_BYTES;
     loop {
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
-        options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32).max_readers(READERS_MAX);
+        options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32 + 1).max_readers(READERS_MAX);
         // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
         // used only together with READ_ONLY.
         #[expect(unsafe_code, reason = "some of LMDB's flags give up safety; these do not")]
@@ -188,8 +211,18 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 impl Lmdb {
     /// Writes a synced copy without unused pages to a new file.
     pub fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let copy = self.env.copy_to_path(target, heed::CompactionOption::Enabled).map_err(fault(&self.place, "copy"))?;
+        let copy = self.env.copy_to_path(target, heed::CompactionOption::Enabled).map_err(fault(&self.file.place, "copy"))?;
         sync(&copy, target)
+    }
+
+    /// Runs a write transaction and commits it.
+    fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
+        let mut txn = self.env.write_txn().map_err(fault(&self.file.place, "write"))?;
+        let result = fill(&mut txn)
+            .and_then(|result| txn.commit().map(|()| result).map_err(fault(&self.file.place, "commit")))
+            .map_err(|error| self.explain_write_error(error))?;
+        self.snapshots.committed(allocated(&self.env));
+        Ok(result)
     }
 
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
@@ -251,63 +284,31 @@ fn extend_file(env: &Env<WithoutTls>, path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Size of the checksum of a row.
-const CHECKSUM_BYTES: usize = 4;
-
-fn checksum(table: Table, key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    crc32c::crc32c_append(crc32c::crc32c_append(table as u32, key), value).to_le_bytes()
-}
-
-/// Verifies the checksum of a row and returns the value without it.
-fn checked<'a>(table: Table, key: &[u8], stored: &'a [u8]) -> Result<&'a [u8]> {
-    if let Some((value, sum)) = stored.split_last_chunk::<CHECKSUM_BYTES>()
-        && *sum == checksum(table, key, value)
-    {
-        return Ok(value);
-    }
-    Err(BackendError::Damaged { table: table.name(), key: key.to_vec() })
-}
-
-fn checked_row(table: Table, (key, stored): Row<'_>) -> Result<Row<'_>> {
-    Ok((key, checked(table, key, stored)?))
-}
-
 fn sync(file: &File, path: &Path) -> Result<()> {
     file.sync_all().map_err(|source| BackendError::Io { path: path.display().to_string(), source })
 }
 
 impl Durable for Lmdb {
     fn read(&self) -> Result<Box<dyn DurableRead>> {
-        // Read before the transaction begins. So a snapshot may count as older than it is, but
-        // never as newer.
-        let commit = self.snapshots.newest.load_full();
-        let txn = self.env.clone().static_read_txn().map_err(fault(&self.place, "read"))?;
-        Ok(Box::new(LmdbRead {
-            txn,
-            tables: self.tables,
-            place: Arc::clone(&self.place),
-            dictionaries: Arc::clone(&self.dictionaries),
-            _commit: commit,
-        }))
+        Ok(Box::new(LmdbRead::begin(self)?))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let mut batch = LmdbBatch {
-            txn: self.env.write_txn().map_err(fault(&self.place, "write"))?,
-            tables: &self.tables,
-            place: &self.place,
-            row: Vec::new(),
-        };
-        let filled = fill(&mut batch);
-        filled
-            .and_then(|()| batch.txn.commit().map_err(fault(&self.place, "commit")))
-            .map_err(|error| self.explain_write_error(error))?;
-        self.snapshots.committed(allocated(&self.env));
+        let deleted = self.write(|txn| {
+            let mut batch = LmdbBatch::new(txn, &self.file)?;
+            fill(&mut batch)?;
+            Ok(batch.deleted_records)
+        })?;
+        self.packing.lock().deleted += deleted;
         Ok(())
     }
 
+    fn pack(&self, bytes: usize) -> Result<bool> {
+        self.packing.lock().step(self, bytes)
+    }
+
     fn sizes(&self) -> Result<Sizes> {
-        let in_use = self.env.non_free_pages_size().map_err(fault(&self.place, "size"))?;
+        let in_use = self.env.non_free_pages_size().map_err(fault(&self.file.place, "size"))?;
         Ok(Sizes { allocated: allocated(&self.env), in_use })
     }
 
@@ -316,119 +317,19 @@ impl Durable for Lmdb {
     }
 
     fn check_pages(&self) -> Result<()> {
-        if allocated(&self.env) > pages::LEAVES_BYTES_MAX {
-            return Ok(());
-        }
         // The reader keeps the pages from being reused. No commit may change the meta pages while they are read.
         let _reader = self.read()?;
-        let no_commits = self.env.write_txn().map_err(fault(&self.place, "check"))?;
-        pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.place))
+        let no_commits = self.env.write_txn().map_err(fault(&self.file.place, "check"))?;
+        pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.file.place))
     }
 
     fn index_bytes(&self) -> Result<u64> {
-        let Some(index) = self.tables[Table::Index as usize] else { return Ok(0) };
-        let index = self.env.read_txn().and_then(|txn| index.stat(&txn)).map_err(fault(&self.place, "size"))?;
+        let Some(index) = self.file.trees[Table::Index as usize] else { return Ok(0) };
+        let index = self.env.read_txn().and_then(|txn| index.stat(&txn)).map_err(fault(&self.file.place, "size"))?;
         Ok(index.leaf_pages as u64 * u64::from(index.page_size))
     }
 
     fn open_snapshots(&self) -> usize {
         self.snapshots.count()
-    }
-}
-
-struct LmdbRead {
-    txn: RoTxn<'static, WithoutTls>,
-    tables: Tables,
-    place: Arc<str>,
-    dictionaries: Arc<Dictionaries>,
-    /// Marks the commit as being read; see [`Snapshots`].
-    _commit: Arc<u64>,
-}
-
-impl LmdbRead {
-    /// Checks the row before `key`. A search may pass the wanted row if that row's key is damaged. It would
-    /// then find a valid older version, or none.
-    fn check_position(&self, table: Table, rows: Database<Raw, Raw>, key: &[u8]) -> Result<()> {
-        if key.is_empty() {
-            return Ok(());
-        }
-        match rows.get_lower_than(&self.txn, key).map_err(fault(&self.place, "read"))? {
-            Some((before, _)) if before >= key => Err(BackendError::Damaged { table: table.name(), key: before.to_vec() }),
-            Some(row) => checked_row(table, row).map(drop),
-            None => Ok(()),
-        }
-    }
-}
-
-impl DurableRead for LmdbRead {
-    fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        let Some(rows) = &self.tables[table as usize] else { return Ok(None) };
-        let stored = rows.get(&self.txn, key).map_err(fault(&self.place, "read"))?;
-        stored.map(|stored| checked(table, key, stored)).transpose()
-    }
-
-    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>> {
-        let Some(rows) = &self.tables[table as usize] else { return Ok(None) };
-        self.check_position(table, *rows, key)?;
-        let row = rows.get_greater_than_or_equal_to(&self.txn, key).map_err(fault(&self.place, "read"))?;
-        if row.is_some_and(|(found, _)| found < key) {
-            return Err(BackendError::Damaged { table: table.name(), key: key.to_vec() });
-        }
-        row.map(|row| checked_row(table, row)).transpose()
-    }
-
-    fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
-        let Some(rows) = &self.tables[table as usize] else { return Ok(Box::new(std::iter::empty())) };
-        self.check_position(table, *rows, from)?;
-        // LMDB does not accept an empty key.
-        let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
-        let bounds = (start, Bound::Unbounded);
-        let rows = rows.range(&self.txn, &bounds).map_err(fault(&self.place, "read"))?;
-        Ok(Box::new(rows.map(move |row| checked_row(table, row.map_err(fault(&self.place, "read"))?))))
-    }
-
-    fn dictionaries(&self) -> &Dictionaries {
-        &self.dictionaries
-    }
-
-    fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        let Some(rows) = &self.tables[table as usize] else { return Ok(None) };
-        let row = rows.last(&self.txn).map_err(fault(&self.place, "read"))?;
-        row.map(|row| checked_row(table, row)).transpose()
-    }
-}
-
-struct LmdbBatch<'a> {
-    txn: RwTxn<'a>,
-    tables: &'a Tables,
-    place: &'a str,
-    /// Buffer for the value and checksum of the row that is being written.
-    row: Vec<u8>,
-}
-
-impl LmdbBatch<'_> {
-    fn rows(&self, table: Table) -> Database<Raw, Raw> {
-        self.tables[table as usize].expect("a file that is opened for writing has every table")
-    }
-
-    fn write(&mut self, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
-        self.row.clear();
-        self.row.extend_from_slice(value);
-        self.row.extend_from_slice(&checksum(table, key, value));
-        self.rows(table).put_with_flags(&mut self.txn, flags, key, &self.row).map_err(fault(self.place, "write"))
-    }
-}
-
-impl Batch for LmdbBatch<'_> {
-    fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.write(table, key, value, PutFlags::empty())
-    }
-
-    fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.write(table, key, value, PutFlags::APPEND)
-    }
-
-    fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
-        self.rows(table).delete(&mut self.txn, key).map(drop).map_err(fault(self.place, "write"))
     }
 }

@@ -99,6 +99,12 @@ pub trait Durable: Send + Sync + 'static {
     /// Fills a batch and commits it atomically. The batch is durable when this returns.
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()>;
     fn sizes(&self) -> Result<Sizes>;
+    /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
+    /// bytes, and changes no row. Returns whether there may be more to do.
+    fn pack(&self, _bytes: usize) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Returns how much the file has grown since the oldest open snapshot was taken, in bytes.
     ///
     /// Until that snapshot is closed, commits cannot reuse freed pages, so the file grows by
@@ -106,7 +112,7 @@ pub trait Durable: Send + Sync + 'static {
     fn grown_under_snapshot(&self) -> u64 {
         0
     }
-    /// Checks the structure of the file, if there is one and that takes at most a few seconds.
+    /// Checks the structure of the file, if there is one.
     fn check_pages(&self) -> Result<()> {
         Ok(())
     }

@@ -27,12 +27,15 @@
 
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
-/// In larger files the pages of the tables are not checked, so that a start does not take minutes.
-pub(super) const LEAVES_BYTES_MAX: u64 = 4 << 30;
+/// In larger files only the branches are checked at once, so that a start is fast. Scans check the
+/// leaves with [`check_leaf`].
+const LEAVES_BYTES_MAX: u64 = 512 << 20;
+/// In larger files the branches are checked only after the start.
+const BRANCHES_AT_START_BYTES_MAX: u64 = 2 << 30;
 /// Maximum number of adjacent pages that are read at once.
 const RUN_PAGES: usize = 64;
 
-const PAGE_HEAD: usize = 16;
+pub(super) const PAGE_HEAD: usize = 16;
 const ROW_HEAD: usize = 8;
 const TREE_BYTES: usize = 48;
 const MAGIC: u32 = 0xBEEF_C0DE;
@@ -75,20 +78,52 @@ fn damage<T>(text: String) -> Result<T> {
 /// Checks the trees of the newest commit. A missing or empty file is valid, because LMDB creates a
 /// new one.
 pub(super) fn check(path: &Path) -> Result<()> {
-    check_in_use(path, ())
+    check_until(path, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX, ())
 }
 
-/// Like [`check`], and drops `guard` when it has read the meta pages.
+/// Like [`check`], with the branches of files of any size. Drops `guard` when it has read the meta pages.
 pub(super) fn check_in_use<G>(path: &Path, guard: G) -> Result<()> {
-    check_until(path, LEAVES_BYTES_MAX, guard)
+    check_until(path, LEAVES_BYTES_MAX, u64::MAX, guard)
 }
 
 /// Like [`check`], but includes the leaves of files of any size.
 pub(super) fn check_all(path: &Path) -> Result<()> {
-    check_until(path, u64::MAX, ())
+    check_until(path, u64::MAX, u64::MAX, ())
 }
 
-fn check_until<G>(path: &Path, leaves_bytes_max: u64, guard: G) -> Result<()> {
+/// Checks that the nodes of a leaf fill it, and that none is listed twice. It takes no copy and
+/// compares no keys, so each search can afford it.
+pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
+    let page = Page::read(bytes, number(&bytes[..8]), LEAF)?;
+    // Each border between nodes is one start and one end, so all borders cancel out.
+    let mut borders = short(bytes, 14) ^ bytes.len();
+    for row in 0..page.rows {
+        let at = page.row(row)?;
+        let head = &bytes[at..at + ROW_HEAD];
+        let value_bytes = if short(head, 4) as u16 & BIG_VALUE == 0 { short(head, 0) | short(head, 2) << 16 } else { 8 };
+        borders ^= at ^ (at + even(ROW_HEAD + short(head, 6) + value_bytes));
+    }
+    if borders == 0 { Ok(()) } else { damage(format!("the rows of page {} do not fill it", page.number)) }
+}
+
+/// Returns the row before `key`, which is a part of a checked leaf. `None` unless all of that row
+/// is in this leaf.
+pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<super::Row<'a>> {
+    let node = u16::try_from(key.as_ptr().addr().checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?).ok()?;
+    let (nodes, _) = leaf.get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, 12))?.as_chunks::<2>();
+    let row = nodes.iter().position(|at| *at == node.to_le_bytes())?.checked_sub(1)?;
+    let (head, rest) = leaf.get(short(&nodes[row], 0)..)?.split_at_checked(ROW_HEAD)?;
+    let (key, rest) = rest.split_at_checked(short(head, 6))?;
+    (short(head, 4) == 0).then_some((key, rest.get(..short(head, 0))?))
+}
+
+/// Returns the bytes that a row takes in a leaf. A leaf has at least two, so a large value is elsewhere.
+pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: usize) -> usize {
+    let with = |value_bytes| 2 + even(ROW_HEAD + key_bytes + value_bytes);
+    if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 { with(value_bytes) } else { with(8) }
+}
+
+fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, guard: G) -> Result<()> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -110,8 +145,7 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, guard: G) -> Result<()> {
     let Some(pages) = pages else { return damage(format!("its meta page counts {} pages", head.last_page)) };
     // Pages behind the end of the file were never written. If they are in use, they are missing.
     let held = usize::try_from(length).unwrap_or(usize::MAX).div_ceil(page_bytes);
-    let leaves = length <= leaves_bytes_max;
-    let mut walk = Walk { file: &file, page_bytes, pages, used: vec![false; pages.min(held)], leaves };
+    let mut walk = Walk { file: &file, page_bytes, pages, used: vec![false; pages.min(held)], leaves: true };
     walk.take(0)?;
     walk.take(1)?;
     let mut trees = Vec::new();
@@ -123,7 +157,8 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, guard: G) -> Result<()> {
         trees.push((name, Tree::read(row.value)));
         Ok(())
     })?;
-    for (name, tree) in &trees {
+    walk.leaves = length <= leaves_bytes_max;
+    for (name, tree) in trees.iter().filter(|_| length <= branches_bytes_max) {
         if tree.kind != 0 {
             return damage(format!("table {name} is of an unknown kind, {:#x}", tree.kind));
         }
@@ -137,10 +172,7 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, guard: G) -> Result<()> {
     let mut free = Vec::new();
     walk.leaves = true;
     walk.tree(&head.free, "tree of free pages", &mut |row| free_pages(row, &mut free))?;
-    if leaves {
-        free.into_iter().try_for_each(|page| walk.take(page))?;
-    }
-    Ok(())
+    free.into_iter().try_for_each(|page| walk.take(page))
 }
 
 /// Returns the meta page of the last commit. Commits write to the two meta pages in turn.
@@ -492,6 +524,7 @@ impl<'a> Page<'a> {
     }
 
     /// Returns where a node begins. Its header is inside the page.
+    #[inline]
     fn row(&self, row: usize) -> Result<usize> {
         let at = short(self.bytes, PAGE_HEAD + 2 * row);
         if at < short(self.bytes, 14) || !at.is_multiple_of(2) || at + ROW_HEAD > self.bytes.len() {

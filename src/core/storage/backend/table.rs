@@ -198,7 +198,7 @@ pub fn split_index_key(bytes: &[u8]) -> Option<(&[u8], Revision)> {
 pub fn unescape(prefix: &[u8], out: &mut Vec<u8>) {
     let body = &prefix[..prefix.len().saturating_sub(2)];
     let mut rest = body;
-    while let Some(at) = rest.iter().position(|byte| *byte == 0) {
+    while let Some(at) = memchr::memchr(0, rest) {
         out.extend_from_slice(&rest[..=at]);
         rest = rest.get(at + 2..).unwrap_or_default();
     }

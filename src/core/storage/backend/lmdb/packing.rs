@@ -1,0 +1,138 @@
+//! Fills the pages of records again after compactions have thinned them out.
+//!
+//! New records are appended, so they never use the gaps of deleted ones. And LMDB merges pages only
+//! when they are three quarters empty.
+//!
+//! 1. After a tenth of the records were deleted, a scan measures how many pages they need.
+//! 2. If a sixth can be saved, all are moved to the other tree; see [`super::records`].
+//!
+//! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
+//! cost is proportional to the number of deleted records.
+
+use super::{DurableRead, Lmdb, LmdbBatch, LmdbRead, Result, Table, fault, pages, rows::CHECKSUM_BYTES};
+
+const DELETED_PART: usize = 10;
+const SAVED_PART: usize = 6;
+
+#[derive(Default)]
+pub struct Packing {
+    /// Records that were deleted since the last measurement began.
+    pub deleted: usize,
+    measuring: Option<Measurement>,
+}
+
+#[derive(Default)]
+struct Measurement {
+    /// The next key to measure.
+    next: Vec<u8>,
+    leaves: usize,
+    packed_leaves: usize,
+    /// Free bytes in the last packed leaf.
+    free: usize,
+}
+
+impl Packing {
+    /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
+    pub fn step(&mut self, lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
+        let disk = LmdbRead::begin(lmdb)?;
+        let trees = lmdb.file.record_trees(&disk.txn)?;
+        if trees.front.is_empty(&disk.txn).map_err(fault(&lmdb.file.place, "read"))? {
+            let size = trees.back.stat(&disk.txn).map_err(fault(&lmdb.file.place, "read"))?;
+            if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
+                *self = Self { deleted: 0, measuring: Some(Measurement::default()) };
+            }
+            let Some(measuring) = &mut self.measuring else { return Ok(false) };
+            let Some(saved) = measuring.step(&disk, lmdb.file.page_bytes, bytes_max)? else { return Ok(true) };
+            self.measuring = None;
+            if saved <= (size.leaf_pages + size.overflow_pages) / SAVED_PART {
+                return Ok(true);
+            }
+        }
+        move_records(lmdb, bytes_max)?;
+        Ok(true)
+    }
+}
+
+impl Measurement {
+    /// Measures whole leaves. After the last one, returns how many can be saved.
+    fn step(&mut self, disk: &LmdbRead, page_bytes: usize, bytes_max: usize) -> Result<Option<usize>> {
+        let (mut bytes, mut leaf) = (0, 0);
+        for row in disk.scan(Table::Record, &self.next)? {
+            let (key, value) = row?;
+            let page = key.as_ptr().addr() / page_bytes;
+            if page != leaf {
+                if bytes > bytes_max {
+                    key.clone_into(&mut self.next);
+                    return Ok(None);
+                }
+                (leaf, self.leaves) = (page, self.leaves + 1);
+            }
+            let needed = pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
+            if needed > self.free {
+                (self.packed_leaves, self.free) = (self.packed_leaves + 1, page_bytes - pages::PAGE_HEAD);
+            }
+            self.free -= needed;
+            bytes += key.len() + value.len();
+        }
+        Ok(Some(self.leaves.saturating_sub(self.packed_leaves)))
+    }
+}
+
+fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<()> {
+    lmdb.write(|txn| {
+        // Opened inside the write transaction, so that it has the same rows.
+        let disk = LmdbRead::begin(lmdb)?;
+        let (mut batch, mut bytes) = (LmdbBatch::new(txn, &lmdb.file)?, 0);
+        for row in disk.scan_tree(Table::Record, batch.records.back, &[])? {
+            let (key, value) = row?;
+            batch.move_record(key, value)?;
+            bytes += key.len() + value.len();
+            if bytes > bytes_max {
+                break;
+            }
+        }
+        Ok(())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::core::storage::backend::{Durable, MemoryStore};
+
+    #[test]
+    fn packing_keeps_all_rows_beside_writes_and_restarts() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
+        let (mut lmdb, model, mut rounds_with_two_trees) = (open(), MemoryStore::default(), 0);
+        let key = |number: u64| number.to_be_bytes();
+        for round in 0..300 {
+            for store in [&lmdb as &dyn Durable, &model] {
+                let written = store.commit(&mut |batch| {
+                    (round * 10..round * 10 + 10).try_for_each(|new| {
+                        batch.append(Table::Record, &key(new), &vec![new as u8; if new % 97 == 0 { 5000 } else { 300 }])?;
+                        batch.delete(Table::Record, &key(u64::from(crc32c::crc32c(&key(new))) % (new + 1)))
+                    })
+                });
+                written.unwrap();
+            }
+            lmdb.pack(20_000).unwrap();
+            if round % 41 == 40 {
+                drop(lmdb);
+                lmdb = open();
+            }
+            let (found, expected) = (LmdbRead::begin(&lmdb).unwrap(), model.read().unwrap());
+            rounds_with_two_trees +=
+                usize::from(!lmdb.file.record_trees(&found.txn).unwrap().front.is_empty(&found.txn).unwrap());
+            assert_eq!(found.last(Table::Record).unwrap(), expected.last(Table::Record).unwrap());
+            for from in [0, round * 3, round * 8, u64::MAX].map(key) {
+                let [found, expected] = [&found, &*expected].map(|disk: &dyn DurableRead| {
+                    let rows: Vec<_> = disk.scan(Table::Record, &from).unwrap().map(Result::unwrap).collect();
+                    (disk.get(Table::Record, &from).unwrap(), disk.seek(Table::Record, &from).unwrap(), rows)
+                });
+                assert!(found == expected, "round {round}, from {from:?}");
+            }
+        }
+        assert!(rounds_with_two_trees > 20, "{rounds_with_two_trees}");
+    }
+}

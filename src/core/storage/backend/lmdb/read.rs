@@ -1,0 +1,156 @@
+//! Reads from one commit, and checks that damage hides no row.
+//!
+//! A row's checksum shows that the row is right, but not that it is the right row. So a scan also
+//! checks the layout of each leaf, and the row before its start.
+
+use std::{ops::Bound, ptr, sync::Arc};
+
+use heed::{RoRange, RoTxn, WithoutTls};
+
+use super::{
+    super::{Row, Rows},
+    BackendError, Dictionaries, DurableRead, Lmdb, OpenFile, Raw, Result, Table, Tree, fault, page_error, pages,
+    read_ahead::ReadAhead,
+    rows::{checked, checked_row},
+};
+
+pub struct LmdbRead {
+    pub txn: RoTxn<'static, WithoutTls>,
+    file: Arc<OpenFile>,
+    /// Marks the commit as being read; see [`super::Snapshots`].
+    _commit: Arc<u64>,
+}
+
+impl LmdbRead {
+    pub fn begin(lmdb: &Lmdb) -> Result<Self> {
+        // Read before the transaction begins. So a snapshot may count as older than it is, but
+        // never as newer.
+        let commit = lmdb.snapshots.newest.load_full();
+        let txn = lmdb.env.clone().static_read_txn().map_err(fault(&lmdb.file.place, "read"))?;
+        Ok(Self { txn, file: Arc::clone(&lmdb.file), _commit: commit })
+    }
+
+    /// Returns the rows of one tree from `from` on.
+    pub fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
+        // LMDB does not accept an empty key.
+        let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
+        let rows = tree.range(&self.txn, &(start, Bound::Unbounded)).map_err(fault(&self.file.place, "read"))?;
+        let mut scan =
+            TreeScan { file: &self.file, table, rows: Some(rows), first: None, leaf: &[], read_ahead: ReadAhead::default() };
+        scan.first = scan.advance()?;
+        if from.is_empty() {
+            return Ok(scan);
+        }
+        // A search may pass the wanted row if its key is damaged. It then finds an older version, or none.
+        let before = match scan.first.and_then(|(key, _)| pages::row_before(scan.leaf, key)) {
+            Some(row) => Some(checked_row(table, row)?),
+            None => {
+                let row = tree.get_lower_than(&self.txn, from).map_err(fault(&self.file.place, "read"))?;
+                row.map(|row| scan.check(row)).transpose()?
+            }
+        };
+        if before.is_some_and(|(key, _)| key >= from) || scan.first.is_some_and(|(key, _)| key < from) {
+            return Err(BackendError::Damaged { table: table.name(), key: from.to_vec() });
+        }
+        Ok(scan)
+    }
+}
+
+impl DurableRead for LmdbRead {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        let second = self.file.second_records.filter(|_| table == Table::Record);
+        for tree in [self.file.trees[table as usize], second].into_iter().flatten() {
+            if let Some(stored) = tree.get(&self.txn, key).map_err(fault(&self.file.place, "read"))? {
+                return checked(table, key, stored).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>> {
+        for tree in self.file.trees_of(&self.txn, table)?.into_iter().flatten() {
+            if let Some(row) = self.scan_tree(table, tree, key)?.first {
+                return Ok(Some(row));
+            }
+        }
+        Ok(None)
+    }
+
+    fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
+        Ok(match self.file.trees_of(&self.txn, table)? {
+            [Some(front), Some(back)] => Box::new(self.scan_tree(table, front, from)?.chain(self.scan_tree(table, back, from)?)),
+            [None, Some(tree)] => Box::new(self.scan_tree(table, tree, from)?),
+            [_, None] => Box::new(std::iter::empty()),
+        })
+    }
+
+    fn dictionaries(&self) -> &Dictionaries {
+        &self.file.dictionaries
+    }
+
+    fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
+        let [_, Some(tree)] = self.file.trees_of(&self.txn, table)? else { return Ok(None) };
+        let row = tree.last(&self.txn).map_err(fault(&self.file.place, "read"))?;
+        row.map(|row| checked_row(table, row)).transpose()
+    }
+}
+
+/// Checked rows of one tree.
+pub struct TreeScan<'a> {
+    file: &'a OpenFile,
+    table: Table,
+    /// `None` after the last row.
+    rows: Option<RoRange<'a, Raw, Raw>>,
+    first: Option<Row<'a>>,
+    /// The last checked leaf.
+    leaf: &'a [u8],
+    read_ahead: ReadAhead,
+}
+
+impl<'a> TreeScan<'a> {
+    #[inline]
+    fn advance(&mut self) -> Result<Option<Row<'a>>> {
+        let Some(row) = self.rows.as_mut().and_then(Iterator::next) else {
+            self.rows = None;
+            return Ok(None);
+        };
+        self.check(row.map_err(fault(&self.file.place, "read"))?).map(Some)
+    }
+
+    /// Checks a row that LMDB has returned.
+    #[inline]
+    fn check(&mut self, (key, stored): Row<'a>) -> Result<Row<'a>> {
+        if !self.leaf.as_ptr_range().contains(&key.as_ptr()) {
+            self.enter_leaf(key)?;
+        }
+        if !self.leaf.as_ptr_range().contains(&stored.as_ptr()) {
+            self.read_ahead.visit(stored);
+        }
+        checked_row(self.table, (key, stored))
+    }
+
+    fn enter_leaf(&mut self, key: &'a [u8]) -> Result<()> {
+        let page_bytes = self.file.page_bytes;
+        // In a file from a system with larger pages, the address does not show where a page begins.
+        if page_bytes > rustix::param::page_size() {
+            return Ok(());
+        }
+        let start = ptr::with_exposed_provenance(key.as_ptr().addr() & !(page_bytes - 1));
+        // SAFETY: the keys of a read transaction point into the memory map. These bytes are in the same
+        // page of the system, and LMDB does not change the page while the transaction is open.
+        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
+        let leaf = unsafe { std::slice::from_raw_parts(start, page_bytes) };
+        pages::check_leaf(leaf).map_err(|error| page_error(error, &self.file.place))?;
+        self.read_ahead.visit(leaf);
+        self.leaf = leaf;
+        Ok(())
+    }
+}
+
+impl<'a> Iterator for TreeScan<'a> {
+    type Item = Result<Row<'a>>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.first.take().map(Ok).or_else(|| self.advance().transpose())
+    }
+}

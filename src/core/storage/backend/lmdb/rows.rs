@@ -1,0 +1,24 @@
+//! The checksum at the end of each row.
+
+use super::super::{BackendError, Result, Row, Table};
+
+/// Size of the checksum of a row.
+pub const CHECKSUM_BYTES: usize = 4;
+
+pub fn checksum(table: Table, key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
+    crc32c::crc32c_append(crc32c::crc32c_append(table as u32, key), value).to_le_bytes()
+}
+
+/// Verifies the checksum of a row and returns the value without it.
+pub fn checked<'a>(table: Table, key: &[u8], stored: &'a [u8]) -> Result<&'a [u8]> {
+    if let Some((value, sum)) = stored.split_last_chunk::<CHECKSUM_BYTES>()
+        && *sum == checksum(table, key, value)
+    {
+        return Ok(value);
+    }
+    Err(BackendError::Damaged { table: table.name(), key: key.to_vec() })
+}
+
+pub fn checked_row(table: Table, (key, stored): Row<'_>) -> Result<Row<'_>> {
+    Ok((key, checked(table, key, stored)?))
+}

@@ -1,0 +1,61 @@
+//! The writes of one commit.
+
+use heed::{PutFlags, RwTxn};
+
+use super::{Batch, OpenFile, Result, Table, Tree, fault, records::RecordTrees, rows::checksum};
+
+pub struct LmdbBatch<'a, 't> {
+    txn: &'a mut RwTxn<'t>,
+    file: &'a OpenFile,
+    pub records: RecordTrees,
+    /// The last key of the front when the batch began. Empty if there was none.
+    front_end: Vec<u8>,
+    pub deleted_records: usize,
+    /// Buffer for the value and checksum of the row that is being written.
+    row: Vec<u8>,
+}
+
+impl<'a, 't> LmdbBatch<'a, 't> {
+    pub fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
+        let records = file.record_trees(txn)?;
+        let last = records.front.last(txn).map_err(fault(&file.place, "read"))?;
+        let front_end = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
+        Ok(Self { txn, file, records, front_end, deleted_records: 0, row: Vec::new() })
+    }
+
+    /// Moves the first record of the back to the front. The batch must not be used for other writes.
+    pub fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.write(self.records.front, Table::Record, key, value, PutFlags::APPEND)?;
+        self.delete(Table::Record, key)
+    }
+
+    fn tree(&self, table: Table, key: &[u8]) -> Tree {
+        match table {
+            Table::Record if *key <= *self.front_end => self.records.front,
+            Table::Record => self.records.back,
+            _ => self.file.trees[table as usize].expect("a writable file has every tree"),
+        }
+    }
+
+    fn write(&mut self, tree: Tree, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
+        self.row.clear();
+        self.row.extend_from_slice(value);
+        self.row.extend_from_slice(&checksum(table, key, value));
+        tree.put_with_flags(self.txn, flags, key, &self.row).map_err(fault(&self.file.place, "write"))
+    }
+}
+
+impl Batch for LmdbBatch<'_, '_> {
+    fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        self.write(self.tree(table, key), table, key, value, PutFlags::empty())
+    }
+
+    fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        self.write(self.tree(table, key), table, key, value, PutFlags::APPEND)
+    }
+
+    fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        self.deleted_records += usize::from(table == Table::Record);
+        self.tree(table, key).delete(self.txn, key).map(drop).map_err(fault(&self.file.place, "write"))
+    }
+}
