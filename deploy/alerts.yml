@@ -17,6 +17,13 @@ groups:
         annotations:
           summary: "Half or more of the members of {{ $labels.job }} do not answer."
 
+      - alert: QuorateAbsent
+        expr: absent(up{job=~".*quorate.*"})
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus knows no member."
+
       - alert: QuorateNoLeader
         expr: etcd_server_has_leader{job=~".*quorate.*"} == 0
         for: 1m
@@ -79,7 +86,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Writes are refused, because member {{ $labels.server_id }} has the alarm {{ $labels.alarm_type }}."
+          summary: "Member {{ $labels.server_id }} has the alarm {{ $labels.alarm_type }}."
 
       - alert: QuorateCertificateExpires
         expr: quorate_tls_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 7 * 86400

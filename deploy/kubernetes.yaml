@@ -1,4 +1,5 @@
 # A cluster of three members, without TLS. Set the image and the size of the volumes before use.
+# docs/operations.md has the steps that must follow the first start.
 # Do not change `replicas` alone: members are added and removed with `quorate member`.
 apiVersion: v1
 kind: Service
@@ -38,8 +39,10 @@ metadata:
 spec:
   serviceName: quorate-members
   replicas: 3
-  # One member alone is never ready, so all start together. Updates still replace one at a time.
+  # One member alone is never ready, so all start together.
   podManagementPolicy: Parallel
+  # A rolling update would delete a healthy pod while another one is down.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
   template:
@@ -66,6 +69,9 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: DOMAIN, value: quorate-members.$(NAMESPACE).svc}
+          # This ConfigMap is created after the first start. It keeps empty pods from forming a new cluster.
+          envFrom:
+            - configMapRef: {name: quorate, optional: true}
           args:
             - serve
             - --name=$(POD)
@@ -76,8 +82,6 @@ spec:
             - --advertise-client-urls=http://$(POD).$(DOMAIN):2379
             - --initial-advertise-peer-urls=http://$(POD).$(DOMAIN):2380
             - --initial-cluster=quorate-0=http://quorate-0.$(DOMAIN):2380,quorate-1=http://quorate-1.$(DOMAIN):2380,quorate-2=http://quorate-2.$(DOMAIN):2380
-            # Change this to `existing` once the cluster runs, so that a replaced member joins it.
-            - --initial-cluster-state=new
             - --auto-compaction-retention=1h
           ports:
             - {name: client, containerPort: 2379}
@@ -86,7 +90,8 @@ spec:
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 2
-            failureThreshold: 300
+            # An hour, because a member does not answer during its repair.
+            failureThreshold: 1800
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 10
@@ -104,6 +109,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data
