@@ -44,7 +44,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "sim",
         ],
     ),
-    ("storage", &["disk_space", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
+    ("storage", &["disk_space", "writeback", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
     ("state", &["mvcc", "refusal", "lease", "alarm", "quota", "membership", "auth", "tree", "apply", "etcd"]),
 ];
 

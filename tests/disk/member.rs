@@ -9,10 +9,10 @@ use std::{
 use quorate::core::{
     config::ServerConfig,
     raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, NodeOptions, recover},
-    server::Defragmentation,
+    server::{BackendFiles, Defragmentation},
     startup::{OpenedMember, open_member},
     storage::{
-        backend::{Durable, Lmdb},
+        backend::Durable,
         data_dir::DataDir,
         wal::{EngineLog, FileSizes},
     },
@@ -272,16 +272,15 @@ impl Member {
     /// resets the log.
     pub fn install(&mut self, leader: &Arc<History>, point: LogPoint) -> Result<(), String> {
         let path = self.dir.new_state_path();
-        let received = Lmdb::open(&path).map_err(text)?;
-        copy_rows(super::reference::machine(leader, point.index).backend.state().durable.as_ref(), &received)?;
-        drop(received);
+        let received = self.dir.create_unsynced(&path).map_err(text)?;
+        copy_rows(super::reference::machine(leader, point.index).backend.state().durable.as_ref(), &*received)?;
         let next = StateModel { point, history: Arc::clone(leader) };
         self.tracker.states(vec![self.durable.clone(), next.clone()]);
-        let opened = Lmdb::open(&path).map_err(text)?;
+        let opened = self.dir.seal(&path, received).map_err(text)?;
         self.dir.install_state(&path).map_err(text)?;
         self.durable = next;
         self.tracker.states(vec![self.durable.clone()]);
-        self.machine.install(Arc::new(opened))?;
+        self.machine.install(opened)?;
         assert_eq!(self.machine.applied(), point);
         let hard_state = HardState { commit: point.index, ..self.model.state.hard_state };
         let hard_state = Some(HardState { term: hard_state.term.max(point.term), ..hard_state });

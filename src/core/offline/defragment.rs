@@ -1,6 +1,6 @@
 //! Defragments the data directory of a member that does not run.
 
-use std::{path::Path, sync::Arc};
+use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
 use crate::core::{
     server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
@@ -15,6 +15,8 @@ use crate::core::{
 pub enum Error {
     #[error("{0} is not a data directory of quorate")]
     NoMember(String),
+    #[error("the files belong to user {0}; run this command as that user: sudo -u '#{0}'")]
+    OtherOwner(u32),
     #[error(transparent)]
     DataDir(#[from] DataDirError),
     #[error(transparent)]
@@ -27,6 +29,12 @@ pub enum Error {
 pub fn defragment(data_dir: &Path) -> Result<(u64, u64), Error> {
     if !is_used(data_dir) {
         return Err(Error::NoMember(data_dir.display().to_string()));
+    }
+    // The member could not open the new file.
+    if let Ok(owner) = data_dir.join("identity").metadata().map(|file| file.uid())
+        && owner != rustix::process::geteuid().as_raw()
+    {
+        return Err(Error::OtherOwner(owner));
     }
     let dir = Arc::new(DataDir::open(data_dir, None)?);
     // Refuses a newer layout.

@@ -7,6 +7,7 @@
 //! decides whether the file replaces the backend or is deleted.
 
 use std::{
+    fs::File,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -154,6 +155,16 @@ pub trait BackendFiles: Send + Sync + 'static {
     /// # Errors
     /// When that fails. A file of another format is not changed.
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError>;
+    /// Creates a file whose commits may not be durable before [`Self::seal`].
+    fn create_unsynced(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
+        self.open(path)
+    }
+
+    /// Makes such a file durable, and returns it with synced commits.
+    fn seal(&self, _path: &Path, filled: Arc<dyn Durable>) -> Result<Arc<dyn Durable>, BackendError> {
+        Ok(filled)
+    }
+
     /// Puts a file in use. After a restart it replaces the previous one.
     ///
     /// # Errors
@@ -178,6 +189,18 @@ impl BackendFiles for DataDir {
 
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
         Ok(Arc::new(Lmdb::open(path)?))
+    }
+
+    fn create_unsynced(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
+        Ok(Arc::new(Lmdb::open_unsynced(path)?))
+    }
+
+    fn seal(&self, path: &Path, filled: Arc<dyn Durable>) -> Result<Arc<dyn Durable>, BackendError> {
+        // Before it is closed: the system may forget the write errors of a closed file.
+        let synced = File::open(path).and_then(|file| file.sync_all());
+        synced.map_err(|source| BackendError::Io { path: path.display().to_string(), source })?;
+        drop(filled);
+        BackendFiles::open(self, path)
     }
 
     fn install(&self, path: &Path) -> Result<(), String> {
@@ -223,7 +246,7 @@ impl ReceivedSnapshots {
         *slot = Slot::Receiving;
         drop(slot);
         let path = self.files.new_path();
-        match self.files.open(&path) {
+        match self.files.create_unsynced(&path) {
             Ok(disk) => Some(Box::new(IncomingSnapshot {
                 snapshots: Arc::clone(self),
                 disk: Some(disk),
@@ -308,6 +331,7 @@ impl SnapshotSink for IncomingSnapshot {
     fn finish(mut self: Box<Self>) -> Result<u64, String> {
         self.write()?;
         let disk = self.disk.take().expect("open until finished");
+        let disk = self.snapshots.files.seal(&self.path, disk).map_err(|error| error.to_string())?;
         let applied =
             read_applied(disk.read().map_err(|error| error.to_string())?.as_ref()).map_err(|error| error.to_string())?;
         let announced = self.header.snapshot.as_ref().map_or(0, |snapshot| snapshot.index);

@@ -12,3 +12,4 @@ pub mod data_dir;
 pub mod disk_space;
 pub mod etcd_log;
 pub mod wal;
+pub mod writeback;

@@ -17,7 +17,6 @@ mod save;
 mod storage_version;
 #[cfg(test)]
 mod tests;
-mod writeback;
 
 use std::{fs::File, io, path::Path};
 

@@ -19,7 +19,6 @@ use super::{
     SnapshotError, at,
     etcd_member::{EtcdMember, Source},
     io_at,
-    writeback::Writeback,
 };
 use crate::core::{
     raft::LogPoint,
@@ -61,11 +60,8 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     drop(dir.open_state()?);
     let path = dir.new_state_path();
     let state = Arc::new(Lmdb::open_unsynced(&path)?);
-    let (file, mut writeback) = (File::open(&path).map_err(io_at(&path))?, Writeback::default());
-    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| {
-        writeback.start(&file);
-        progress(bytes, total);
-    });
+    let file = File::open(&path).map_err(io_at(&path))?;
+    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total));
     let imported = imported.map_err(at(wanted.from.path()))?;
     let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);

@@ -10,8 +10,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{super::recovery::disk_space, SnapshotError, io_at, writeback::Writeback};
+use super::{super::recovery::disk_space, SnapshotError, io_at};
 use crate::core::storage::bbolt::digest::{DIGEST_BYTES, DigestWriter};
+use crate::core::storage::writeback::Writeback;
 
 /// A snapshot that is being saved. Dropping it removes the temporary file.
 pub struct IncomingSnapshot {

@@ -100,7 +100,8 @@ pub enum JoinError {
     AlreadyStarted { id: u64, name: String, asked: String, cluster_id: u64, data_dir: String, peer_urls: Vec<String> },
     #[error(
         "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
-         add it again: quorate member add {name} --peer-urls={}, and start it with --initial-cluster-state=existing and an empty \
+         add it again: quorate member add {name} --peer-urls={} (unless `member replace` did that), \
+         and start it with --initial-cluster-state=existing and an empty \
          --data-dir",
         .peer_urls.join(",")
     )]

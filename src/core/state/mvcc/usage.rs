@@ -1,6 +1,6 @@
 //! Counts keys, bytes and versions by prefix. It reads only the index, which has the size of each value.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, mem::replace};
 
 use bytes::Bytes;
 use quorate_proto::storage::{PrefixUsage, UsageResponse};
@@ -26,13 +26,12 @@ pub fn usage_by_prefix(view: &View, prefix: &Bytes, depth: usize) -> Result<Usag
         view,
         prefix,
         depth,
-        key: Vec::new(),
         run: PrefixUsage::default(),
         paths: BTreeMap::new(),
         total: PrefixUsage::default(),
         more: false,
     };
-    let (mut from, mut key) = (Vec::new(), Vec::new());
+    let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
     table::escape(prefix, &mut from);
     for row in view.disk()?.scan(Table::Index, &from[..from.len().min(table::BACKEND_KEY_BYTES_MAX)])? {
         let (at, value) = row?;
@@ -41,15 +40,21 @@ pub fn usage_by_prefix(view: &View, prefix: &Bytes, depth: usize) -> Result<Usag
         }
         let damaged = || BackendError::Damaged { table: Table::Index.name(), key: at.to_vec() };
         let (escaped, revision) = table::split_index_key(at).ok_or_else(damaged)?;
-        key.clear();
-        table::unescape(escaped, &mut key);
-        counter.count(&key, revision, Version::decode(value).ok_or_else(damaged)?)?;
+        let version = Version::decode(value).ok_or_else(damaged)?;
+        if revision <= view.upper() {
+            let is_newest = replace(&mut previous, escaped) != escaped;
+            counter.count(table::unescaped(escaped, &mut buffer), is_newest, revision, version)?;
+        }
     }
     let long = view.state().long.versions().range(IndexKey::new(prefix.clone(), view.upper())..);
+    let mut previous = Bytes::new();
     for entry in long.take_while(|entry| entry.key().key.starts_with(prefix)) {
-        counter.count(&entry.key().key, entry.key().revision, *entry.value())?;
+        let IndexKey { key, revision } = entry.key();
+        if *revision <= view.upper() {
+            counter.count(key, replace(&mut previous, key.clone()) != *key, *revision, *entry.value())?;
+        }
     }
-    counter.end_run();
+    counter.end_run(&[]);
     let paths = counter.take_largest();
     Ok(UsageResponse { paths, total: Some(PrefixUsage { prefix: prefix.clone(), ..counter.total }), more: counter.more })
 }
@@ -58,8 +63,6 @@ struct Counter<'a> {
     view: &'a View,
     prefix: &'a [u8],
     depth: usize,
-    /// The last counted key.
-    key: Vec<u8>,
     /// The usage of the last consecutive keys with the same path.
     run: PrefixUsage,
     paths: BTreeMap<Bytes, PrefixUsage>,
@@ -69,16 +72,12 @@ struct Counter<'a> {
 
 impl Counter<'_> {
     /// Counts a version. They must come by key, the newest one first.
-    fn count(&mut self, key: &[u8], revision: Revision, version: Version) -> Result<()> {
-        if revision > self.view.upper() {
-            return Ok(());
-        }
-        let is_newest = key != self.key;
+    #[inline]
+    fn count(&mut self, key: &[u8], is_newest: bool, revision: Revision, version: Version) -> Result<()> {
         if is_newest {
-            key.clone_into(&mut self.key);
             let path = parent_path(key, self.prefix.len(), self.depth);
             if path != self.run.prefix {
-                self.end_run();
+                self.end_run(key);
                 self.run.prefix = Bytes::copy_from_slice(path);
             }
         }
@@ -97,7 +96,7 @@ impl Counter<'_> {
         Ok(())
     }
 
-    fn end_run(&mut self) {
+    fn end_run(&mut self, next_key: &[u8]) {
         let run = std::mem::take(&mut self.run);
         if run.versions == 0 {
             return;
@@ -111,8 +110,8 @@ impl Counter<'_> {
             sum.version_bytes += run.version_bytes;
         }
         if self.paths.len() > 4 * PATHS_MAX {
-            // Paths of the current key may get more keys, so they stay.
-            let open: Vec<_> = self.paths.extract_if(.., |path, _| self.key.starts_with(path)).collect();
+            // Paths of the next key may get more keys, so they stay.
+            let open: Vec<_> = self.paths.extract_if(.., |path, _| next_key.starts_with(path)).collect();
             self.paths = self.take_largest().into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
         }
     }

@@ -1,6 +1,6 @@
 //! The backend on disk, with LMDB. Only this module uses the LMDB library.
 //!
-//! - Every commit is synced, except while a restore fills a new file.
+//! - Every commit is synced, except while a snapshot fills a new file.
 //! - Read transactions are not tied to threads. The reader table is large, because each request
 //!   that reads from disk opens a transaction for a short time.
 //! - LMDB does not detect damaged pages. So each row ends with a checksum over its table, key and
@@ -25,6 +25,7 @@ use parking_lot::Mutex;
 
 use self::{packing::Packing, read::LmdbRead, removal::GradualRemoval, write::LmdbBatch};
 use super::{BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages};
+use crate::core::storage::writeback::Writeback;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -50,6 +51,8 @@ pub struct Lmdb {
     file: Arc<OpenFile>,
     snapshots: Snapshots,
     packing: Mutex<Packing>,
+    /// Present if commits are not synced.
+    writeback: Option<Mutex<Writeback>>,
 }
 
 /// What all transactions of a file share.
@@ -62,7 +65,7 @@ struct OpenFile {
     dictionaries: Dictionaries,
     /// The path of the file, for error messages.
     place: String,
-    _removal: GradualRemoval,
+    handle: GradualRemoval,
 }
 
 /// Tracks the oldest open snapshot. There is one `Arc` for each commit, with the file size after
@@ -117,7 +120,7 @@ impl Lmdb {
     /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a crash.
     /// The caller must sync it before it is put in use.
     pub fn open_unsynced(path: &Path) -> Result<Self> {
-        Self::open_for_writing(path, EnvFlags::NO_SYNC)
+        Ok(Self { writeback: Some(Mutex::default()), ..Self::open_for_writing(path, EnvFlags::NO_SYNC)? })
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
@@ -137,11 +140,10 @@ impl Lmdb {
     }
 
     fn new(env: Env<WithoutTls>, trees: Vec<Option<Tree>>, second_records: Option<Tree>, place: String) -> Result<Self> {
-        let removal = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
+        let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
-        let file =
-            OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, _removal: removal };
-        Ok(Self { snapshots: Snapshots::new(&env), file: Arc::new(file), packing: Mutex::default(), env })
+        let file = OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, handle };
+        Ok(Self { snapshots: Snapshots::new(&env), file: Arc::new(file), packing: Mutex::default(), writeback: None, env })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -221,6 +223,9 @@ impl Lmdb {
         let result = fill(&mut txn)
             .and_then(|result| txn.commit().map(|()| result).map_err(fault(&self.file.place, "commit")))
             .map_err(|error| self.explain_write_error(error))?;
+        if let Some(writeback) = &self.writeback {
+            writeback.lock().start(&self.file.handle.0);
+        }
         self.snapshots.committed(allocated(&self.env));
         Ok(result)
     }

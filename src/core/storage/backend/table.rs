@@ -132,6 +132,7 @@ impl Version {
     }
 
     /// Decodes a version. Returns `None` if the bytes are invalid.
+    #[inline]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let int = |at: usize| Some(i64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
         let flags = *bytes.first()?;
@@ -203,6 +204,17 @@ pub fn unescape(prefix: &[u8], out: &mut Vec<u8>) {
         rest = rest.get(at + 2..).unwrap_or_default();
     }
     out.extend_from_slice(rest);
+}
+
+/// Like [`unescape`], but uses the buffer only for a key with zero bytes.
+pub fn unescaped<'a>(prefix: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    let body = &prefix[..prefix.len().saturating_sub(2)];
+    if memchr::memchr(0, body).is_none() {
+        return body;
+    }
+    buffer.clear();
+    unescape(prefix, buffer);
+    buffer
 }
 
 /// Returns the key in [`Table::Long`]. Keys in [`Table::Attach`] end with the same bytes.

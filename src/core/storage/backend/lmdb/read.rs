@@ -11,7 +11,7 @@ use super::{
     super::{Row, Rows},
     BackendError, Dictionaries, DurableRead, Lmdb, OpenFile, Raw, Result, Table, Tree, fault, page_error, pages,
     read_ahead::ReadAhead,
-    rows::{checked, checked_row},
+    rows::{checked, checked_joined_row, checked_row},
 };
 
 pub struct LmdbRead {
@@ -123,12 +123,18 @@ impl<'a> TreeScan<'a> {
         if !self.leaf.as_ptr_range().contains(&key.as_ptr()) {
             self.enter_leaf(key)?;
         }
-        if !self.leaf.as_ptr_range().contains(&stored.as_ptr()) {
-            self.read_ahead.visit(stored);
+        let start = key.as_ptr().addr().wrapping_sub(self.leaf.as_ptr().addr());
+        if key.as_ptr_range().end == stored.as_ptr()
+            && let Some(row) = self.leaf.get(start..).and_then(|rest| rest.get(..key.len() + stored.len()))
+        {
+            return checked_joined_row(self.table, row, key.len());
         }
+        // A large value has its own pages.
+        self.read_ahead.visit(stored);
         checked_row(self.table, (key, stored))
     }
 
+    #[inline(never)]
     fn enter_leaf(&mut self, key: &'a [u8]) -> Result<()> {
         let page_bytes = self.file.page_bytes;
         // In a file from a system with larger pages, the address does not show where a page begins.

@@ -22,3 +22,15 @@ pub fn checked<'a>(table: Table, key: &[u8], stored: &'a [u8]) -> Result<&'a [u8
 pub fn checked_row(table: Table, (key, stored): Row<'_>) -> Result<Row<'_>> {
     Ok((key, checked(table, key, stored)?))
 }
+
+/// Like [`checked_row`], but faster, for a key that is directly followed by its stored value.
+#[inline]
+pub fn checked_joined_row(table: Table, bytes: &[u8], key_bytes: usize) -> Result<Row<'_>> {
+    if let Some((row, sum)) = bytes.split_last_chunk::<CHECKSUM_BYTES>()
+        && *sum == crc32c::crc32c_append(table as u32, row).to_le_bytes()
+        && let Some(row) = row.split_at_checked(key_bytes)
+    {
+        return Ok(row);
+    }
+    checked_row(table, bytes.split_at(key_bytes))
+}
