@@ -4,7 +4,7 @@ use super::{
     client::Retry,
     context::{Context, Session},
     error::CliError,
-    output::{self, AuthReply, Reply},
+    output::{AuthReply, Reply, row},
 };
 use quorate_proto::etcdserverpb::{
     AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest, AuthUserGrantRoleRequest,
@@ -48,13 +48,13 @@ impl Verb {
         match self {
             Self::Enable(_) => {
                 enable(&session).await?;
-                output::line("Authentication Enabled")
+                session.output.line_or_row("Authentication Enabled", row!["enabled" => true])
             }
             Self::Disable(_) => {
                 client
                     .call(Retry::AtMostOnce, AuthDisableRequest {}, async |to, request| to.auth().auth_disable(request).await)
                     .await?;
-                output::line("Authentication Disabled")
+                session.output.line_or_row("Authentication Disabled", row!["enabled" => false])
             }
             Self::Status(_) => {
                 let asked = client

@@ -6,6 +6,7 @@ use super::{
     error::{CliError, Kind},
     gotext::parse_int,
     key,
+    output::row,
 };
 use quorate_proto::etcdserverpb::CompactionRequest;
 use std::ffi::OsString;
@@ -33,6 +34,6 @@ impl Args {
             .client
             .call(Retry::AtMostOnce, request, async |connection, request| connection.kv().compact(request).await)
             .await?;
-        session.output.remark(&format!("compacted revision {revision}"))
+        session.output.line_or_row(&format!("compacted revision {revision}"), row!["compact_revision" => revision])
     }
 }

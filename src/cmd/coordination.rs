@@ -39,8 +39,14 @@ impl Signals {
     ///
     /// # Errors
     /// No file descriptors are left.
-    pub fn listen() -> Result<Self, CliError> {
+    pub fn listen() -> std::io::Result<Self> {
         Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
+    }
+
+    /// Listens, and waits for one signal.
+    pub async fn next() -> std::io::Result<()> {
+        Self::listen()?.wait().await;
+        Ok(())
     }
 
     /// Waits for the next signal, including one since the last call. Cancel-safe.
@@ -74,6 +80,10 @@ impl<'c> Lease<'c> {
             renewals: Box::pin(lease::renew_until_expired(client, id, dial_timeout, |_| Ok(()))),
             is_lost: false,
         })
+    }
+
+    pub fn is_lost(&self) -> bool {
+        self.is_lost
     }
 
     /// Renews the lease until it is lost.

@@ -7,7 +7,7 @@ use super::{
     endpoint::endpoints,
     error::{CliError, Kind, note},
     gotext::{format_duration, human_bytes},
-    output,
+    output::{Cell, Output, row},
 };
 use crate::core::offline::defragment::defragment;
 use quorate_proto::etcdserverpb::DefragmentRequest;
@@ -30,11 +30,11 @@ pub struct Args {
 
 impl Args {
     pub async fn run(self, context: &Context) -> Result<(), CliError> {
-        context.output()?;
+        let (output, has_rows) = (context.output()?, context.global.output.is_some());
         if let Some(data_dir) = self.data_dir {
-            return Offline { data_dir }.run();
+            return Offline { data_dir }.run(&output);
         }
-        let mut failed = false;
+        let (mut failed, mut rows) = (false, Vec::new());
         for endpoint in endpoints(context, self.cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             let start = Instant::now();
@@ -44,13 +44,17 @@ impl Args {
                 })
                 .await;
             let took = format_duration(start.elapsed());
+            rows.push(row!["endpoint" => endpoint.as_str(), "took" => took.as_str(), "error" => result.as_ref().err().map(ToString::to_string)]);
             match result {
-                Ok(_) => output::line(&format!("Finished defragmenting etcd member[{endpoint}]. took {took}"))?,
+                Ok(_) => output.remark(&format!("Finished defragmenting etcd member[{endpoint}]. took {took}"))?,
                 Err(error) => {
                     note(format_args!("Failed to defragment etcd member[{endpoint}]. took {took}. ({error})"));
                     failed = true;
                 }
             }
+        }
+        if has_rows {
+            output.rows(&rows)?;
         }
         if failed { Err(CliError::already_reported(Kind::General)) } else { Ok(()) }
     }
@@ -65,11 +69,11 @@ pub struct Offline {
 }
 
 impl Offline {
-    pub fn run(self) -> Result<(), CliError> {
+    pub fn run(self, output: &Output) -> Result<(), CliError> {
         let path = self.data_dir.display();
         let (before, after) = defragment(&self.data_dir)
             .map_err(|error| CliError::new(Kind::General, format!("Failed to defragment etcd data[{path}] ({error})")))?;
         note(format_args!("Defragmented {path}: {} before, {} now", human_bytes(before), human_bytes(after)));
-        Ok(())
+        output.row_on_request(row!["size_before" => Cell::Size(before.cast_signed()), "size" => Cell::Size(after.cast_signed())])
     }
 }

@@ -67,9 +67,9 @@ impl Cli {
         }
         match self.verb {
             Verb::Snapshot(Snapshot::Status(args)) => args.run(&output)?,
-            Verb::Snapshot(Snapshot::Restore(args)) => args.run()?,
+            Verb::Snapshot(Snapshot::Restore(args)) => args.run(&output)?,
             Verb::Hashkv(args) => args.run(&output)?,
-            Verb::Defrag(args) => args.run()?,
+            Verb::Defrag(args) => args.run(&output)?,
             Verb::Migrate(args) => args.run()?,
             Verb::Completion(args) => args.run("etcdutl")?,
             Verb::Version => version::print_etcd_program("etcdutl")?,

@@ -1,11 +1,12 @@
 //! `lock`: holds a lock while a command runs, or until a signal.
 
 use super::{
+    Personality,
     args::extensions,
     client::{Client, Connection},
     context::{Context, Session},
     coordination::{self, Lease, Signals},
-    error::{CliError, Kind},
+    error::{CliError, Kind, note},
     gotext::{NumberError, parse_int, quote},
     key,
     output::{self, Format, Reply},
@@ -39,7 +40,7 @@ printed after the key and value.";
 ///
 /// The lock is a key with the lock's name as its prefix. Its lease is renewed while the lock is
 /// held. The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Its exit status is
-/// passed on.
+/// passed on. Under the name quorate, losing the lock meanwhile is an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]", after_long_help = FENCED)]
 pub struct Args {
@@ -74,7 +75,7 @@ impl Args {
         let ttl = if self.ttl > 0 { self.ttl } else { coordination::DEFAULT_TTL_SECS };
         let (lock, mut lease) =
             coordination::acquire(&session, context, ttl, "mutex: session is expired", &mut signals, request, rpc).await?;
-        let held = self.hold(&session, &lock, &mut lease, &mut signals).await;
+        let held = self.hold(&session, context.personality, &lock, &mut lease, &mut signals).await;
         let ended = lease.revoke().await;
         held.and(ended)
     }
@@ -83,6 +84,7 @@ impl Args {
     async fn hold(
         &self,
         session: &Session,
+        personality: Personality,
         lock: &LockResponse,
         lease: &mut Lease<'_>,
         signals: &mut Signals,
@@ -102,13 +104,12 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
-            run(program, args, variables, lease).await?;
-            return match guard {
-                Some(guard) if !guard.holds(&session.client).await? => {
-                    Err(CliError::new(Kind::General, "the lock was lost while the command ran"))
-                }
-                _ => Ok(()),
-            };
+            let reports_loss = self.fenced || personality == Personality::Quorate;
+            run(program, args, variables, lease, reports_loss).await?;
+            if reports_loss && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?) {
+                return Err(CliError::new(Kind::General, "the lock was lost while the command ran"));
+            }
+            return Ok(());
         }
         if let Some(guard) = guard.filter(|_| session.output.format() == Format::Simple) {
             output::line(&guard.compare())?;
@@ -134,15 +135,14 @@ impl Guard {
         format!("create({}) = \"{}\"", quote(&self.key), self.revision)
     }
 
-    /// Whether the lock is still held.
-    async fn holds(&self, client: &Client) -> Result<bool, CliError> {
-        let reply = coordination::get_key(client, self.key.clone()).await?;
-        Ok(reply.kvs.first().is_some_and(|kv| kv.create_revision == self.revision))
-    }
-
     fn variables(&self) -> [(&'static str, OsString); 2] {
         [("QUORATE_LOCK_REVISION", self.revision.to_string().into()), ("QUORATE_LOCK_GUARD", self.compare().into())]
     }
+}
+
+async fn is_held(client: &Client, lock: &LockResponse, guard: Option<&Guard>) -> Result<bool, CliError> {
+    let reply = coordination::get_key(client, lock.key.clone()).await?;
+    Ok(reply.kvs.first().is_some_and(|kv| guard.is_none_or(|guard| kv.create_revision == guard.revision)))
 }
 
 /// Runs the command until it ends, even if the lock is lost. The lease is renewed meanwhile.
@@ -152,6 +152,7 @@ async fn run(
     args: &[OsString],
     variables: Vec<(&'static str, OsString)>,
     lease: &mut Lease<'_>,
+    reports_loss: bool,
 ) -> Result<(), CliError> {
     let mut child = Command::new(program)
         .args(args)
@@ -159,11 +160,13 @@ async fn run(
         .stdin(Stdio::null())
         .spawn()
         .map_err(|error| CliError::new(Kind::General, not_run(program, &error)))?;
-    let mut is_lost = false;
-    let status = loop {
-        tokio::select! {
-            status = child.wait() => break status?,
-            () = lease.until_lost(), if !is_lost => is_lost = true,
+    let status = tokio::select! {
+        status = child.wait() => status?,
+        () = lease.until_lost() => {
+            if reports_loss {
+                note("Warning: the lock is lost, and the command still runs");
+            }
+            child.wait().await?
         }
     };
     outcome(status).map_or(Ok(()), |(text, code)| Err(CliError::new(Kind::Command(code), text)))

@@ -12,9 +12,9 @@ use quorate_proto::{
 
 use super::{
     args::global::Global,
-    client::{Client, Retry},
+    client::{Client, Retry, RpcError},
     context::Context,
-    error::{CliError, Kind},
+    error::{CliError, Kind, note},
     gotext::parse_bool,
     key, output, rpc_error,
     snapshot::restore::number,
@@ -192,10 +192,16 @@ impl Mirror {
         for part in operations.chunks(self.operations_max) {
             let request = TxnRequest { success: part.to_vec(), ..TxnRequest::default() };
             // If a write were repeated, its first attempt could still overwrite a later change.
-            let write = self
-                .destination
-                .call_until(None, Retry::AtMostOnce, request, async |connection, request| connection.kv().txn(request).await);
-            write.await?;
+            let write = || {
+                self.destination
+                    .call_until(None, Retry::AtMostOnce, request.clone(), async |to, request| to.kv().txn(request).await)
+            };
+            while let Err(error) = write().await {
+                // Only connecting has a deadline, so nothing was sent.
+                let RpcError::Deadline { .. } = error else { return Err(error.into()) };
+                note(format_args!("Waiting for the destination: {error}"));
+                self.destination.connection_without_deadline().await;
+            }
             self.copied.set(self.copied.get() + part.len());
         }
         Ok(())

@@ -254,6 +254,9 @@ fn read_tool<C: Parser>(args: &[OsString], run: fn(C) -> Result<ExitCode, CliErr
     }
     let mut command = command_line::command_at(&root, &line.path).clone();
     if line.help.is_none() && !command.has_subcommands() {
+        if root.get_name() == "bench" {
+            bench::add_environment(&mut line);
+        }
         return run(line.fill(&root).map_err(misused)?);
     }
     let text = if line.help == Some(false) { command.render_help() } else { command.render_long_help() };

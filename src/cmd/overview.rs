@@ -12,7 +12,8 @@ use super::{
 /// # Errors
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
 pub async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
-    let view = collector.fetch(false).await?.view;
+    let status = collector.fetch(false).await?;
+    let view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal =
         |problem: &String| problem.ends_with("user name is empty") || problem.ends_with("etcdserver: permission denied");
     if let Some(problem) = view.members.iter().filter_map(|member| view.problem(member)).find(is_refusal) {
@@ -22,6 +23,13 @@ pub async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
         return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy").hint("Give the address of a member"));
     }
     Ok(view)
+}
+
+/// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
+/// cannot be reached from here.
+pub fn has_quorum(view: &View) -> bool {
+    let mut voters = view.members.iter().filter(|member| !member.is_learner).filter_map(|member| member.status());
+    voters.any(|status| status.read_error.is_none())
 }
 
 /// Returns the active alarms as `(kind, member)`. They come from the members' status, because

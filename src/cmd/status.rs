@@ -1,7 +1,7 @@
 //! `status`: one page about the cluster, optionally kept up to date.
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     time::{Duration, Instant},
 };
 
@@ -24,12 +24,10 @@ use super::{
 /// Default timeout while watching, so that a silent member does not stall the page.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(2);
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// Moves the cursor to the top and erases the screen. No mode of the terminal is changed.
-const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[J";
 
 /// Show the members of the cluster with their roles, lag and sizes
 ///
-/// Without --watch, the exit code is 1 if no quorum is healthy.
+/// Without --watch, the exit code is 1 if the cluster has no quorum.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate status [options]")]
 pub struct Args {
@@ -53,7 +51,7 @@ impl Args {
         let view = overview::view(&mut collector).await?;
         if !self.watch {
             print_page(&context, &view, None)?;
-            return if view.tally().has_quorum() { Ok(()) } else { Err(CliError::already_reported(Kind::General)) };
+            return if overview::has_quorum(&view) { Ok(()) } else { Err(CliError::already_reported(Kind::General)) };
         }
         let mut signals = Signals::listen()?;
         tokio::select! {
@@ -68,7 +66,7 @@ impl Args {
         loop {
             if is_page {
                 if io::stdout().is_terminal() {
-                    io::stdout().write_all(CLEAR_SCREEN)?;
+                    output::clear_screen()?;
                 }
                 let title = format!("{}, every {}; Ctrl-C ends", jiff::Zoned::now().strftime("%T"), format_duration(interval));
                 output::line(&style(title).dim().to_string())?;
@@ -104,7 +102,7 @@ fn print_page(context: &Context, view: &View, writes_per_second: Option<f64>) ->
     let alarms = overview::alarms(view).into_iter().map(|(kind, member)| format!("alarm {kind} of member {member}"));
     let problems: Vec<_> = problems.chain(alarms).collect();
     let tally = view.tally();
-    let verdict = match (tally.has_quorum(), problems.is_empty()) {
+    let verdict = match (overview::has_quorum(view), problems.is_empty()) {
         (false, _) => style("No quorum").red(),
         (true, false) => style("Degraded").yellow(),
         (true, true) => style("Healthy").green(),

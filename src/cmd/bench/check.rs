@@ -24,9 +24,10 @@ use crate::cmd::{
     args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
     client::{Client, Retry, address},
     context::Context,
+    coordination::Signals,
     error::{CliError, Kind},
     gotext::quote,
-    output,
+    output::{Output, row},
 };
 
 /// Further clients share these connections.
@@ -103,6 +104,7 @@ struct Size {
 /// The connections of a check, and its prefix.
 struct Writer<'a> {
     global: Global,
+    output: Output,
     connections: Vec<Client>,
     prefix: &'a str,
 }
@@ -125,8 +127,16 @@ impl PerfArgs {
         let pace = Pace { total: None, duration, rate: Some(size.rate), arrivals: Arrivals::Limited };
         let run = writer.write(pace, size.clients, 256, 1024).await.map_err(general)?;
         let cleaned = writer.clean_up(&self.cleanup).await;
-        let (text, passed) = perf_verdict(&run.tally.detail(run.elapsed), size.rate);
-        output::line(&text)?;
+        let detail = run.tally.detail(run.elapsed);
+        let (text, passed) = perf_verdict(&detail, size.rate);
+        let row = row![
+            "passed" => passed,
+            "writes_per_second" => detail.per_second(),
+            "slowest_seconds" => detail.slowest(),
+            "stddev_seconds" => detail.stddev,
+            "errors" => run.tally.failed(),
+        ];
+        writer.output.line_or_row(&text, row)?;
         cleaned?;
         if passed { Ok(()) } else { Err(CliError::already_reported(Kind::General)) }
     }
@@ -138,21 +148,24 @@ impl DatascaleArgs {
         let keys = self.total.unwrap_or(keys);
         let remedy = format!("{} del --prefix {}", context.personality.program(), self.prefix);
         let writer = Writer::connect(context, &self.prefix, &remedy).await?;
-        let before = resident_bytes(&context.global, "before").await?;
+        let before = resident_bytes(&writer, "before").await?;
         let load = format!("{keys} key-value pairs, 1024 bytes per key-value, {clients} concurrent clients");
-        output::line(&format!("Start data scale check for work load [{load}]."))?;
+        writer.output.remark(&format!("Start data scale check for work load [{load}]."))?;
         let run = writer.write(Pace { total: Some(keys), ..Pace::default() }, clients, 512, 512).await.map_err(general)?;
-        let after = resident_bytes(&context.global, "after").await;
+        let after = resident_bytes(&writer, "after").await;
         writer.clean_up(&self.cleanup).await?;
         let used = (after? - before) / f64::from(1 << 20);
         if run.interrupted {
             return Err(CliError::new(Kind::Interrupted, "the check was interrupted"));
         }
         if run.tally.failed() > 0 {
-            output::line(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
+            writer.output.remark(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
             return Err(CliError::already_reported(Kind::General));
         }
-        output::line(&format!("PASS: Approximate system memory used : {used:.2} MB."))
+        writer.output.line_or_row(
+            &format!("PASS: Approximate system memory used : {used:.2} MB."),
+            row!["keys" => keys, "memory_mib" => used],
+        )
     }
 }
 
@@ -171,7 +184,7 @@ impl Size {
 impl<'a> Writer<'a> {
     /// Connects to the endpoints in turn. Fails if the prefix has keys.
     async fn connect(context: &Context, prefix: &'a str, remedy: &str) -> Result<Self, CliError> {
-        context.output()?;
+        let output = context.output()?;
         if prefix.is_empty() {
             return Err(CliError::new(Kind::InvalidInput, "--prefix must not be empty: the cleanup would delete all keys"));
         }
@@ -190,7 +203,7 @@ impl<'a> Writer<'a> {
             connections.push(client);
             rotated.endpoints.rotate_left(1);
         }
-        Ok(Writer { global, connections, prefix })
+        Ok(Writer { global, output, connections, prefix })
     }
 
     async fn write(&self, pace: Pace, clients: usize, key_bytes: usize, value_bytes: usize) -> anyhow::Result<Run> {
@@ -210,7 +223,7 @@ impl<'a> Writer<'a> {
     async fn clean_up(&self, cleanup: &Cleanup) -> Result<(), CliError> {
         let outcome = tokio::select! {
             outcome = Box::pin(self.delete_and_shrink(cleanup)) => outcome,
-            Ok(()) = tokio::signal::ctrl_c() => Err(CliError::new(Kind::Interrupted, "interrupted")),
+            Ok(()) = Signals::next() => Err(CliError::new(Kind::Interrupted, "interrupted")),
         };
         outcome.map_err(|error| error.wrapped(|text| format!("cannot clean up after writing to {}: {text}", self.prefix)))
     }
@@ -224,32 +237,32 @@ impl<'a> Writer<'a> {
             .await?;
         if cleanup.auto_compact {
             let revision = requests::revision(&deleted.header);
-            output::line(&format!("Compacting with revision {revision}"))?;
+            self.output.remark(&format!("Compacting with revision {revision}"))?;
             let request = CompactionRequest { revision, physical: true };
             client.call_until(until(), Retry::AtMostOnce, request, async |to, request| to.kv().compact(request).await).await?;
-            output::line(&format!("Compacted with revision {revision}"))?;
+            self.output.remark(&format!("Compacted with revision {revision}"))?;
         }
         for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
             let (member, name) = (Client::for_endpoint(&self.global, endpoint)?, quote(endpoint.as_bytes()));
-            output::line(&format!("Defragmenting {name}"))?;
+            self.output.remark(&format!("Defragmenting {name}"))?;
             member.connection(member.deadline()).await?;
             member
                 .call_until(until(), Retry::AtMostOnce, DefragmentRequest {}, async |to, request| {
                     to.maintenance().defragment(request).await
                 })
                 .await?;
-            output::line(&format!("Defragmented {name}"))?;
+            self.output.remark(&format!("Defragmented {name}"))?;
         }
         Ok(())
     }
 }
 
-async fn resident_bytes(global: &Global, when: &str) -> Result<f64, CliError> {
+async fn resident_bytes(Writer { global, output, .. }: &Writer<'_>, when: &str) -> Result<f64, CliError> {
     let url = address(&global.endpoints[0], global.tls_by_default())?;
     let tls = if url.starts_with("https:") || url.starts_with("unixs:") { Some(Arc::new(global.tls()?)) } else { None };
     let usage = metrics::read(&url, tls.as_ref(), global.command_timeout).await;
     if usage.is_err() {
-        output::line(&format!("FAIL: Could not read process_resident_memory_bytes {when} the put operations."))?;
+        output.remark(&format!("FAIL: Could not read process_resident_memory_bytes {when} the put operations."))?;
     }
     Ok(usage.map_err(general)?.memory_bytes as f64)
 }

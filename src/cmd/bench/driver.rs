@@ -12,7 +12,6 @@ use futures_util::{
     future::LocalBoxFuture,
     stream::{FuturesUnordered, StreamExt},
 };
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     flags::Load,
@@ -24,6 +23,7 @@ use super::{
     usage::Meter,
     wire::{Caller, Failure},
 };
+use crate::cmd::coordination::Signals;
 
 /// A request that needs several calls, or the content of a response. It gets the number of its
 /// client.
@@ -102,13 +102,13 @@ async fn drive_clients<C>(
     let tally = RefCell::new(Tally::default());
     let sent_late = RefCell::new(pace.is_open_loop().then(Tally::default));
     // Listening begins before the first request, so that the caller can clean up after any interrupt.
-    let mut interrupts = signal(SignalKind::interrupt())?;
+    let mut interrupts = Signals::listen()?;
     let schedule = Schedule::start(pace)?;
     let mut clients: FuturesUnordered<_> =
         clients.into_iter().map(|client| run_client(client, &request, &schedule, &tally, &sent_late)).collect();
     let all_done = async { while clients.next().await.is_some() {} };
     let interrupt = async {
-        interrupts.recv().await;
+        interrupts.wait().await;
         schedule.stop();
         std::future::pending().await
     };

@@ -108,6 +108,18 @@ enum OperationArgs {
     Suite(suite::SuiteArgs),
 }
 
+/// Takes the cluster from the variables of the other commands, unless the line names one or needs none.
+pub(super) fn add_environment(line: &mut super::args::command_line::Line) {
+    if line.has("endpoints") || line.path == ["suite"] || line.path == ["mvcc", "put"] {
+        return;
+    }
+    for flag in ["endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "password", "user"] {
+        let is_given = line.has(flag) || flag == "password" && line.has("user");
+        let value = std::env::var_os(format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
+        line.flags.extend(value.filter(|value| !is_given && !value.is_empty()).map(|value| (flag.to_owned(), value)));
+    }
+}
+
 impl Cli {
     /// Runs the benchmark and prints the report to standard output.
     ///

@@ -6,7 +6,6 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::{
     flags::{Load, check, check_sizes},
@@ -15,6 +14,7 @@ use super::{
     tally::Tally,
     usage::{Usage, own_cpu},
 };
+use crate::cmd::coordination::Signals;
 use crate::core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.
@@ -75,14 +75,14 @@ impl MvccArgs {
         ensure!(put.key_size > 0, "--key-size must be above zero");
         check_sizes(put.key_size, put.value_size)?;
         check("--txn-ops", put.txn_ops, TXN_OPS_MAX)?;
-        let mut interrupts = signal(SignalKind::interrupt())?;
+        let mut interrupts = Signals::listen()?;
         let directory = tempfile::TempDir::with_prefix_in("mvcc-bench-", ".").context("cannot create the store")?;
         let mut store = ScratchStore::create(directory.path())?;
 
         let (mut tally, started, cpu) = (Tally::default(), Instant::now(), own_cpu());
         let interrupted = tokio::select! {
             written = self.write(put, load, &mut store, &mut tally) => written.map(|()| false)?,
-            _ = interrupts.recv() => true,
+            () = interrupts.wait() => true,
         };
         let elapsed = started.elapsed();
         let mut report = Report {

@@ -12,6 +12,7 @@ use super::{
     Cli,
     report::{Report, rounded},
 };
+use crate::cmd::coordination::Signals;
 
 /// The results of both sides and their ratios.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -76,7 +77,7 @@ pub async fn compare(cli: &Cli) -> anyhow::Result<Comparison> {
                     () = tokio::time::sleep(shared.pause) => {}
                     // The first round has installed a signal handler, so the signal no longer ends
                     // the process.
-                    Ok(()) = tokio::signal::ctrl_c() => break 'rounds,
+                    Ok(()) = Signals::next() => break 'rounds,
                 }
             }
             let mut load = shared.load(pids, cli.operation.total_default())?;

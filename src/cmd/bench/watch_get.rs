@@ -18,6 +18,7 @@ use super::{
     watch::STREAMS_MAX,
     wire::{Failure, frame},
 };
+use crate::cmd::coordination::Signals;
 
 const WATCHED_KEY: &str = "watchkey";
 /// Limit of watchers and of events, for typing errors.
@@ -54,7 +55,7 @@ impl WatchGetArgs {
             let streams: FuturesUnordered<_> = (0..self.streams).map(|n| self.catch_up(pool, n, first)).collect();
             let interrupted = tokio::select! {
                 outcome = streams.try_collect::<()>() => outcome.map(|()| false),
-                Ok(()) = tokio::signal::ctrl_c() => Ok(true),
+                Ok(()) = Signals::next() => Ok(true),
             };
             is_done.set(true);
             interrupted

@@ -24,6 +24,8 @@ use crate::{cmd::rpc_error, core::security::tls::connect::Connector};
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);
 /// How often a slow request checks whether its member still has a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A member that does not answer such a check within this time is left.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
 const NO_LEADER: &str = "etcdserver: no leader";
 /// etcd's servers close connections that ping more often. gRPC clients in Go have the same minimum.
 const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
@@ -112,6 +114,9 @@ impl Client {
         match connection.check_leader().await {
             Err(status) if rpc_error::is_transport(&status) => Err(rpc_error::text(&status)),
             Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
+            Ok(cluster) if self.global.explains_timeouts && *self.state.lock().cluster.get_or_insert(cluster) != cluster => {
+                Err(format!("it belongs to another cluster, {cluster:x}"))
+            }
             // Servers check the leader first. So a refusal for a missing login also proves a leader.
             _ => Ok(Dialed::Usable(connection)),
         }
@@ -134,22 +139,23 @@ enum Dialed {
 }
 
 impl Connection {
-    /// Returns when the member reports that it has no leader. One that was just cut off from the
+    /// Returns when the member is silent or has no leader. One that was just cut off from the
     /// others needs an election timeout to notice it.
-    pub(super) async fn until_leaderless(&self) -> Status {
+    pub(super) async fn until_unusable(&self) -> Status {
         loop {
             sleep(LEADER_CHECK_INTERVAL).await;
-            if let Err(status) = self.check_leader().await
-                && status.message() == NO_LEADER
-            {
-                return status;
+            match timeout(SILENCE_MAX, self.check_leader()).await {
+                Ok(Err(status)) if status.message() == NO_LEADER => return status,
+                Err(_) => return Status::unavailable("no answer in time"),
+                Ok(_) => {}
             }
         }
     }
 
-    async fn check_leader(&self) -> Result<(), Status> {
+    /// Returns the id of the cluster.
+    async fn check_leader(&self) -> Result<u64, Status> {
         let mut request = Request::new(StatusRequest {});
         require_leader(&mut request);
-        self.clone().maintenance().status(request).await.map(drop)
+        self.clone().maintenance().status(request).await.map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
     }
 }

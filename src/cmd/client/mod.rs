@@ -43,6 +43,8 @@ use tonic::{
 
 /// Limit of attempts for an idempotent request. Source: etcd's client.
 const ATTEMPTS_MAX: u32 = 100;
+/// A deadline is not split into shorter attempts.
+const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
 /// Limit of logins for one request.
 const LOGINS_MAX: u32 = 3;
 /// Pause before a request is sent again. Source: etcd's client.
@@ -123,6 +125,8 @@ struct State {
     open: Option<Connection>,
     last_error: Option<String>,
     has_response: bool,
+    /// The cluster of the first usable endpoint. A command must not continue in another one.
+    cluster: Option<u64>,
     /// Why endpoints could not be dialed, by their index. Timeouts are not included.
     dial_errors: BTreeMap<usize, String>,
     /// Why the server refused the login on the open connection.
@@ -201,6 +205,12 @@ impl Client {
         Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Arc::default() })
     }
 
+    /// The deadline for one attempt that leaves time for another endpoint, if there is one.
+    pub fn attempt_deadline(&self, end: Instant) -> Instant {
+        let half = end.saturating_duration_since(Instant::now()) / 2;
+        if self.endpoints.len() > 1 && half > ATTEMPT_TIME_MIN { end - half } else { end }
+    }
+
     /// The deadline of a command that starts now.
     pub fn deadline(&self) -> Instant {
         Instant::now() + self.global.command_timeout
@@ -252,7 +262,7 @@ impl Client {
                     let may_leave = retry == Retry::Idempotent && attempt == 1 && self.endpoints.len() > 1;
                     tokio::select! {
                         answer = timeout_at(deadline, rpc(connection.clone(), request)) => answer.map_err(|_| self.deadline_error())?,
-                        status = Box::pin(connection.until_leaderless()), if may_leave => Err(status),
+                        status = Box::pin(connection.until_unusable()), if may_leave => Err(status),
                     }
                 }
                 None => rpc(connection, request).await,

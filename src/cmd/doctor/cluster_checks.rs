@@ -32,7 +32,7 @@ pub fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
         let checks = [
             ("versions", versions(members)),
             ("lag", lag(view)),
-            ("hashes", hashes(members)),
+            ("hashes", hashes(view, members)),
             ("alarms", alarms(view)),
             ("clocks", clocks(members)),
         ];
@@ -43,6 +43,10 @@ pub fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
 
 fn quorum(view: &View) -> Verdict {
     let tally = view.tally();
+    if !tally.has_quorum() && overview::has_quorum(view) {
+        return Verdict::ok(format!("{tally}; a quorum works, but not all of it can be reached from here"))
+            .warning_if(true, "Name an address of each member in --endpoints.");
+    }
     let spare = tally.healthy.saturating_sub(tally.quorum());
     let outlook = if tally.has_quorum() { format!("{spare} more may fail") } else { "the quorum is lost".to_owned() };
     Verdict::ok(format!("{tally}; {outlook}"))
@@ -73,7 +77,7 @@ fn lag(view: &View) -> Verdict {
     }
 }
 
-fn hashes(members: &[Facts]) -> Verdict {
+fn hashes(view: &View, members: &[Facts]) -> Verdict {
     let answers = members.iter().filter_map(|member| Some((&member.name, member.hash.as_ref()?)));
     let hashes: Vec<_> = answers.clone().filter_map(|(name, hash)| Some((name, hash.as_ref().ok()?))).collect();
     // Hashes are comparable only after the same compaction.
@@ -89,6 +93,7 @@ fn hashes(members: &[Facts]) -> Verdict {
     }
     match hashes[..] {
         [] => Verdict::unknown("no voter was asked", "Run without --skip-hash."),
+        [_] if view.tally().voters > 1 => Verdict::unknown("only one voter answers", "Run again when the others are back."),
         [_] => Verdict::ok("there is no second voter to compare with"),
         _ if compactions.len() > 1 => Verdict::unknown("the members have different compact revisions", "Run again."),
         [(_, first), ..] => Verdict::ok(format!("{} voters agree at revision {}", hashes.len(), first.hash_revision)),

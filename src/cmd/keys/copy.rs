@@ -29,7 +29,7 @@ pub struct Args {
     /// Key, or directory with --recursive
     source: OsString,
 
-    /// Its new name
+    /// Its new name, or a directory that ends with /
     target: OsString,
 
     /// Take all keys below SOURCE/ and put them below TARGET/
@@ -53,8 +53,11 @@ pub enum Mode {
 
 impl Args {
     pub async fn run(self, Session { client, output }: &Session, mode: Mode) -> Result<(), CliError> {
-        let [source, target] =
+        let [source, mut target] =
             [self.source, self.target].map(key::bytes).map(|name| if self.recursive { directory(&name) } else { name });
+        if !self.recursive && target.ends_with(b"/") {
+            target = [&target[..], source.rsplit(|byte| *byte == b'/').next().unwrap_or_default()].concat().into();
+        }
         if source == target || self.recursive && (source.starts_with(&target) || target.starts_with(&source)) {
             return Err(CliError::bad_args(format!("{} and {} overlap", quote(&source), quote(&target))));
         }
@@ -129,7 +132,7 @@ impl Job<'_> {
     }
 
     async fn write(&mut self, range: RangeRequest) -> Result<(), CliError> {
-        let mut scan = Scan::start(self.client, range).await?;
+        let mut scan = Scan::start(self.client, range.clone()).await?;
         let bar = progress::bar("Writing", Some(scan.count));
         while let Some(batch) = self.next_batch(&mut scan).await? {
             let (mut compares, mut writes, count) = (Vec::new(), Vec::new(), batch.len() as u64);
@@ -153,6 +156,13 @@ impl Job<'_> {
             }
             self.done += count;
             bar.inc(count);
+        }
+        if self.mode == Mode::Move && !range.range_end.is_empty() {
+            let left = requests::range(self.client, RangeRequest { count_only: true, ..range }).await?.count;
+            if left > 0 {
+                let text = format!("another client has created {} below {}", progress::keys(left as u64), quote(&self.source));
+                return Err(CliError::new(Kind::Unmet, text));
+            }
         }
         Ok(())
     }

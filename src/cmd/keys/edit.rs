@@ -40,19 +40,23 @@ impl Args {
         // Ctrl-C is meant for the editor. It must not end this process and leave the file behind.
         let _signals = Signals::listen()?;
         let mut file = tempfile::Builder::new().prefix("quorate-edit-").tempfile()?.into_temp_path();
-        let new = run_editor(&file, &old.value).await?;
+        let new = run_editor(&file, &old.value)
+            .await
+            .map_err(|error| if fs::read(&file).is_ok_and(|text| text != old.value) { keep(&mut file, error) } else { error })?;
         if new == old.value {
             return output.result("Unchanged", row!["revision" => old.mod_revision, "written" => false]);
         }
         if self.dry_run {
             return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
         }
-        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| {
-            file.disable_cleanup(true);
-            error.wrapped(|text| format!("{text}; your text is in {}", file.display()))
-        })?;
+        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| keep(&mut file, error))?;
         output.result("OK", row!["revision" => revision, "written" => true])
     }
+}
+
+fn keep(file: &mut tempfile::TempPath, error: CliError) -> CliError {
+    file.disable_cleanup(true);
+    error.wrapped(|text| format!("{text}; your text is in {}", file.display()))
 }
 
 async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {

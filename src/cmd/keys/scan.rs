@@ -2,7 +2,7 @@
 
 use crate::cmd::{
     client::{Client, Retry},
-    error::CliError,
+    error::{CliError, Kind},
 };
 use bytes::Bytes;
 use prost::Message;
@@ -93,9 +93,17 @@ impl<'c> Scan<'c> {
                 self.request.limit = (limit / 16).max(1);
                 return Ok(());
             }
+            Err(error) if self.count > 0 && error.to_string().ends_with("has been compacted") => {
+                return Err(CliError::from(error).hint(
+                    "A compaction has overtaken this command. Run it again, and let it write to a file, not to a slow reader.",
+                ));
+            }
             reply => reply?,
         };
         let header = reply.header.unwrap_or_default();
+        if self.cluster_id != 0 && self.cluster_id != header.cluster_id {
+            return Err(CliError::new(Kind::General, "another cluster has answered").hint("Check --endpoints."));
+        }
         if self.request.revision <= 0 {
             self.request.revision = header.revision;
         }

@@ -26,7 +26,11 @@ impl SnapshotKeys {
     /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
     pub fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
         snapshot::status(path).map_err(failure)?;
-        let mut keys = Self { index: BTreeMap::new(), values: tempfile::tempfile()?, length: 0 };
+        let mut keys = Self {
+            index: BTreeMap::new(),
+            values: tempfile::tempfile().map_err(CliError::of_file(&std::env::temp_dir()))?,
+            length: 0,
+        };
         let mut added = Ok(());
         let read = SnapshotContents::open(path).map_err(failure)?.records(|_, _, record| {
             added = keys.add(record, prefix);

@@ -37,9 +37,17 @@ impl Args {
         let key = key::bytes(self.name);
         let (first, revision) = read(client, &key).await?;
         let limit = self.timeout.unwrap_or(Duration::MAX);
-        let kv = tokio::time::timeout(limit, self.until.wait(client, first, revision)).await.map_err(|_| {
-            CliError::new(Kind::Unmet, format!("{} did not meet the condition within {}", quote(&key), format_duration(limit)))
-        })??;
+        let kv = match tokio::time::timeout(limit, self.until.wait(client, first.clone(), revision)).await {
+            Ok(met) => met?,
+            // The watch may have been at a silent member.
+            Err(_) => read(client, &key).await?.0,
+        };
+        if !self.until.holds(&kv, &first) {
+            return Err(CliError::new(
+                Kind::Unmet,
+                format!("{} did not meet the condition within {}", quote(&key), format_duration(limit)),
+            ));
+        }
         output.result("", key_row(&kv))
     }
 }

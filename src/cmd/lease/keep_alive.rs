@@ -1,7 +1,7 @@
 //! `lease keep-alive`: renews a lease once, or repeatedly until it has expired.
 //!
-//! A renewal is sent after a third of the time to live. A lost connection is replaced, through any
-//! endpoint, for as long as the lease can still be alive.
+//! A renewal is sent after a third of the time to live. A lost or silent connection is replaced,
+//! through any endpoint, for as long as the lease can still be alive.
 
 use super::lease_id;
 use crate::cmd::{
@@ -89,9 +89,12 @@ pub async fn renew_until_expired(
     // timeout and one second.
     let mut alive_until = Instant::now() + dial_timeout + Duration::from_secs(1);
     loop {
-        let Ok(opened) = timeout_at(alive_until, open(client, id)).await else { return Ok(()) };
+        let Ok(connection) = timeout_at(alive_until, client.connection_without_deadline()).await else { return Ok(()) };
+        let opened = timeout_at(client.attempt_deadline(alive_until), open(client, connection, id))
+            .await
+            .unwrap_or_else(|_| Err(silence()));
         let status = match opened {
-            Ok((requests, replies)) => match renew(id, requests, replies, &mut alive_until, &mut on_renewal).await? {
+            Ok((requests, replies)) => match renew(client, id, requests, replies, &mut alive_until, &mut on_renewal).await? {
                 None => return Ok(()),
                 Some(status) => status,
             },
@@ -110,15 +113,18 @@ pub async fn renew_until_expired(
             return Ok(());
         }
         client.fail_over(&rpc_error::text(&status));
-        sleep(RETRY_PAUSE).await;
+        sleep(RETRY_PAUSE.min((alive_until - Instant::now()) / 4)).await;
     }
+}
+
+fn silence() -> Status {
+    Status::unavailable("no answer in time")
 }
 
 type Requests = mpsc::Sender<LeaseKeepAliveRequest>;
 
 /// Opens a stream and sends the first renewal with it, because the server does not respond before.
-async fn open(client: &Client, id: i64) -> Result<(Requests, Streaming<LeaseKeepAliveResponse>), Status> {
-    let connection = client.connection_without_deadline().await;
+async fn open(client: &Client, connection: Connection, id: i64) -> Result<(Requests, Streaming<LeaseKeepAliveResponse>), Status> {
     if let Some(status) = client.login_error() {
         return Err(status);
     }
@@ -134,6 +140,7 @@ async fn open(client: &Client, id: i64) -> Result<(Requests, Streaming<LeaseKeep
 /// Renews the lease on one stream. Returns `None` when the lease has expired, or the status that
 /// ended the stream.
 async fn renew(
+    client: &Client,
     id: i64,
     requests: Requests,
     mut replies: Streaming<LeaseKeepAliveResponse>,
@@ -142,8 +149,8 @@ async fn renew(
 ) -> Result<Option<Status>, CliError> {
     let ended = || Some(Status::unavailable("the keep-alive stream ended"));
     loop {
-        let reply = match timeout_at(*alive_until, replies.message()).await {
-            Err(_) => return Ok(None),
+        let reply = match timeout_at(client.attempt_deadline(*alive_until), replies.message()).await {
+            Err(_) => return Ok(Some(silence())),
             Ok(Err(status)) => return Ok(Some(status)),
             Ok(Ok(None)) => return Ok(ended()),
             Ok(Ok(Some(reply))) => reply,

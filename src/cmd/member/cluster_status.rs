@@ -5,8 +5,9 @@ use crate::cmd::{
     args::global::Global,
     client::{Client, Retry, RpcError},
     context::Context,
-    error::CliError,
+    error::{CliError, Kind},
 };
+use futures_util::future::join_all;
 use quorate_proto::{
     etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},
     metadata::WAS_REMOVED,
@@ -110,11 +111,30 @@ impl StatusCollector {
         Ok(ClusterStatus { reply, view, was_removed: was_removed.into_inner() })
     }
 
+    /// Adds the answers of given endpoints that no member advertises, such as tunnels.
+    ///
+    /// # Errors
+    /// One of them belongs to another cluster.
+    pub async fn with_given_endpoints(&self, ClusterStatus { reply, mut view, .. }: ClusterStatus) -> Result<View, CliError> {
+        let urls = reply.members.iter().flat_map(|member| &member.client_ur_ls);
+        let others = self.global.endpoints.iter().filter(|endpoint| !urls.clone().any(|url| names_url(endpoint, url)));
+        let answers = join_all(others.map(|endpoint| fetch_status(&self.global, endpoint, false, self.client.deadline()))).await;
+        for ((cluster, id), status) in answers.into_iter().flatten() {
+            if reply.header.is_some_and(|header| header.cluster_id != cluster) {
+                let text = format!("{} belongs to another cluster than the other endpoints", status.endpoint);
+                return Err(CliError::new(Kind::General, text));
+            }
+            if let Some(member) = view.members.iter_mut().find(|member| member.id == id && member.status().is_none()) {
+                member.answer = Answer::Status(status);
+            }
+        }
+        Ok(view)
+    }
+
     fn learn_endpoints(&mut self, members: &[Member]) {
         let mut endpoints = self.global.endpoints.clone();
         for url in members.iter().filter(|member| !member.is_learner).flat_map(|member| &member.client_ur_ls) {
-            let bare = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
-            let known = endpoints.iter().any(|endpoint| endpoint == url || endpoint == bare);
+            let known = endpoints.iter().any(|endpoint| names_url(endpoint, url));
             if !known && Client::for_endpoint(&self.global, url).is_ok() {
                 endpoints.push(url.clone());
             }
@@ -139,6 +159,10 @@ impl StatusCollector {
     }
 }
 
+fn names_url(endpoint: &str, url: &str) -> bool {
+    endpoint == url || url.split_once("://").is_some_and(|(_, bare)| endpoint == bare)
+}
+
 fn member_view(member: &Member, answer: Answer) -> MemberView {
     let mut peer_urls = member.peer_ur_ls.clone();
     peer_urls.sort();
@@ -155,13 +179,16 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
     }
     let mut requests = JoinSet::new();
     for url in &member.client_ur_ls {
-        let (global, url, id, learner) = (global.clone(), url.clone(), member.id, member.is_learner);
-        requests.spawn(async move { fetch_status(&global, &url, (cluster, id), learner, deadline).await });
+        let (global, url, is_learner) = (global.clone(), url.clone(), member.is_learner);
+        requests.spawn(async move { fetch_status(&global, &url, is_learner, deadline).await });
     }
     let mut reasons = Vec::new();
     while let Some(answer) = requests.join_next().await {
         match answer {
-            Ok(Ok(status)) => return Answer::Status(status),
+            Ok(Ok((ids, status))) if ids == (cluster, member.id) => return Answer::Status(status),
+            Ok(Ok(((cluster, id), status))) => {
+                reasons.push(format!("{}: another member answers there, {id:x} of cluster {cluster:x}", status.endpoint));
+            }
             Ok(Err(reason)) => reasons.push(reason),
             Err(error) => reasons.push(error.to_string()),
         }
@@ -170,15 +197,13 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
     Answer::Unreachable(reasons.join("; "))
 }
 
-/// Asks one address for the member with this cluster id and member id. The error says why there is
-/// no such response.
+/// Asks one address for its cluster id, member id and status.
 async fn fetch_status(
     global: &Global,
     url: &str,
-    ids: (u64, u64),
     is_learner: bool,
     deadline: Instant,
-) -> Result<MemberStatus, String> {
+) -> Result<((u64, u64), MemberStatus), String> {
     let client = Client::for_endpoint(global, url).map_err(|error| error.to_string())?;
     let connected = tokio::time::timeout_at(deadline, client.connect_once()).await.ok().flatten();
     if connected.is_none() {
@@ -192,24 +217,24 @@ async fn fetch_status(
         .await
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
     let header = status.header.unwrap_or_default();
-    if (header.cluster_id, header.member_id) != ids {
-        return Err(format!("{url}: another member answers there, {:x} of cluster {:x}", header.member_id, header.cluster_id));
-    }
-    Ok(MemberStatus {
-        endpoint: url.to_owned(),
-        leader: status.leader,
-        term: status.raft_term,
-        committed: status.raft_index,
-        applied: status.raft_applied_index,
-        version: status.version,
-        db_size: status.db_size,
-        db_size_in_use: status.db_size_in_use,
-        quota: status.db_size_quota,
-        revision: header.revision,
-        errors: status.errors,
-        // A learner does not serve linearizable reads.
-        read_error: if is_learner { None } else { check_read(&client, deadline).await },
-    })
+    Ok((
+        (header.cluster_id, header.member_id),
+        MemberStatus {
+            endpoint: url.to_owned(),
+            leader: status.leader,
+            term: status.raft_term,
+            committed: status.raft_index,
+            applied: status.raft_applied_index,
+            version: status.version,
+            db_size: status.db_size,
+            db_size_in_use: status.db_size_in_use,
+            quota: status.db_size_quota,
+            revision: header.revision,
+            errors: status.errors,
+            // A learner does not serve linearizable reads.
+            read_error: if is_learner { None } else { check_read(&client, deadline).await },
+        },
+    ))
 }
 
 /// Tries a linearizable read of any key. Returns the reason of a failure.

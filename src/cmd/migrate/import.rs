@@ -5,6 +5,7 @@ use std::{ffi::OsString, path::PathBuf};
 use crate::{
     cmd::{
         error::CliError,
+        output::Output,
         snapshot::{one_path, restore::Target},
     },
     core::offline::{recovery::DataPaths, snapshot::Source},
@@ -32,12 +33,15 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self) -> Result<(), CliError> {
+    pub fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("migrate import", &self.args)?;
-        self.target.fill(if path.is_dir() {
-            Source::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
-        } else {
-            Source::Snapshot { path, skip_hash_check: false }
-        })
+        self.target.fill(
+            output,
+            if path.is_dir() {
+                Source::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
+            } else {
+                Source::Snapshot { path, skip_hash_check: false }
+            },
+        )
     }
 }

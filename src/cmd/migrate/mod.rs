@@ -17,7 +17,7 @@ pub enum Verb {
 impl Verb {
     pub async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
-            Self::Import(args) => args.run(),
+            Self::Import(args) => args.run(&context.output()?),
             Self::Export(args) => args.run(context).await,
             Self::Live(args) => Box::pin(args.run(context)).await,
         }

@@ -1,6 +1,6 @@
 //! `--decode`: how the bytes of keys and values are shown.
 
-use super::kubernetes;
+use super::{kubernetes, yaml};
 use crate::cmd::gotext::quote;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ impl Decode {
             None => return printable(bytes),
             Some(value) if self == Self::Json => format!("{value:#}"),
             Some(Value::String(text)) => text,
-            Some(value) => serde_norway::to_string(&value).expect("YAML can express all JSON").trim_end().to_owned(),
+            Some(value) => yaml::to_string(&value).trim_end().to_owned(),
         };
         printable(text.as_bytes())
     }
@@ -45,11 +45,30 @@ impl Decode {
             Self::Utf8 => Some(String::from_utf8_lossy(bytes).into()),
             Self::Hex => Some(bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}")).into()),
             Self::Base64 => Some(BASE64_STANDARD.encode(bytes).into()),
-            Self::Json => serde_json::from_slice(bytes).ok(),
+            Self::Json => serde_json::from_slice::<Value>(bytes)
+                .ok()
+                .filter(|value| outline(value.to_string().as_bytes()) == outline(bytes)),
             // Kubernetes stores custom resources as JSON.
             Self::K8s => kubernetes::decode(bytes).or_else(|| Self::Json.decoded(bytes).filter(Value::is_object)),
         }
     }
+}
+
+/// Returns what parsing JSON may change: the number of fields, and numbers too long for a float.
+fn outline(json: &[u8]) -> (usize, Vec<String>) {
+    let (mut bytes, mut in_string, mut syntax) = (json.iter(), false, String::new());
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'"' => in_string = !in_string,
+            b'\\' => _ = bytes.next(),
+            _ if !in_string => syntax.push(byte.into()),
+            _ => {}
+        }
+    }
+    let numbers = syntax.split(|c: char| !c.is_ascii_digit() && c != '.');
+    let mut long: Vec<_> = numbers.filter(|number| number.len() > f64::DIGITS as usize).map(str::to_owned).collect();
+    long.sort();
+    (syntax.matches(':').count(), long)
 }
 
 /// Returns UTF-8 as a string, and other bytes as `{"base64": "…"}`.

@@ -1,6 +1,6 @@
 //! `--output`: writes rows in a layout, page by page, so that lists of any length fit in memory.
 
-use super::{Decode, Row, aligned::Aligned};
+use super::{Decode, Row, aligned::Aligned, yaml};
 use crate::cmd::gotext::quote;
 use serde::{Serialize, Serializer};
 use std::io::{self, Write};
@@ -47,7 +47,7 @@ impl RowWriter {
                     write!(out, "{}\n  {}", if self.is_list_open { ',' } else { '[' }, serde_json::to_string(&object)?)?;
                 }
                 Layout::Ndjson => writeln!(out, "{}", serde_json::to_string(&object)?)?,
-                Layout::Yaml => write!(out, "{}", serde_norway::to_string(&[object]).map_err(io::Error::other)?)?,
+                Layout::Yaml => write!(out, "{}", yaml::to_string(&[object]))?,
                 Layout::Csv => write_csv(out, &cells.map(|cell| cell.text(decode)).collect::<Vec<_>>())?,
                 Layout::Plain | Layout::Table => {
                     writeln!(out, "{}", cells.map(|cell| one_field(cell.display(decode))).collect::<Vec<_>>().join("\t"))?;

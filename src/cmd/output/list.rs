@@ -78,6 +78,16 @@ impl Output {
         if text.is_empty() { Ok(()) } else { line(text) }
     }
 
+    /// Prints the row with `--output`, for a command that prints nothing otherwise.
+    pub fn row_on_request(&self, row: Row<'_>) -> Result<(), CliError> {
+        self.options.layout.map_or(Ok(()), |_| self.rows(&[row]))
+    }
+
+    /// Prints a line that etcdctl prints in all formats, or the row with `--output`.
+    pub fn line_or_row(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
+        if self.options.layout.is_some() { self.rows(&[row]) } else { line(text) }
+    }
+
     /// Prints a line that etcdctl prints in all formats. With `--output` it goes to standard error.
     pub fn remark(&self, text: &str) -> Result<(), CliError> {
         if self.options.layout.is_none() {

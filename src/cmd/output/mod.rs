@@ -35,6 +35,7 @@ mod reply_rows;
 mod rows;
 mod simple;
 mod table;
+mod yaml;
 
 pub use auth::{AuthReply, write_range};
 pub(crate) use cell::row;
@@ -245,6 +246,14 @@ impl Output {
 pub fn line(text: &str) -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}")?;
+    Ok(out.flush()?)
+}
+
+/// Erases the screen for the next page. It takes two steps, because terminals copy the screen into
+/// their history when all of it is erased at once.
+pub fn clear_screen() -> Result<(), CliError> {
+    let mut out = io::stdout().lock();
+    out.write_all(b"\x1b[2H\x1b[J\x1b[H\x1b[K")?;
     Ok(out.flush()?)
 }
 

@@ -83,9 +83,10 @@ pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
                 "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
             ]
         }),
-        Reply::HashKv(list) => {
-            each(list, |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => of.hash_revision])
-        }
+        Reply::HashKv(list) => each(
+            list,
+            |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => Some(of.hash_revision).filter(|known| *known != 0)],
+        ),
         Reply::Downgrade { step, reply } => vec![row!["step" => step, "cluster_version" => reply.version.as_str()]],
         Reply::MoveLeader { from, to, .. } => vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]],
         Reply::Alarm(reply) => each(

@@ -55,7 +55,7 @@ pub struct Interpreter {
     pub has_ended: bool,
     /// The global flags that each command inherits.
     flags: Vec<(String, OsString)>,
-    jobs: Jobs,
+    pub jobs: Jobs,
     result: FirstRow,
     shows_time: bool,
 }
@@ -146,6 +146,9 @@ impl Interpreter {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
             let (request, output) = (transaction::parse(&self.scope, rest)?, self.context(Line::default())?.output()?);
             return output.print(Reply::Txn(&until_signal(requests::txn(&self.client, request)).await?));
+        }
+        if tokens.iter().rev().skip(1).any(|token| token.text.ends_with(';')) {
+            return Err(invalid("write one command on each line, or put the word with ; in quotes"));
         }
         let line = self.scope.command(tokens)?;
         if line.help.is_some() || command_line::command_at(&self.scope.commands, &line.path).has_subcommands() {

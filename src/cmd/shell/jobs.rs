@@ -17,7 +17,12 @@ use crate::cmd::{
 use console::style;
 use parking_lot::Mutex;
 use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
-use std::{collections::BTreeMap, io, sync::Arc, thread};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, OnceLock},
+    thread,
+};
 use tokio::sync::oneshot;
 
 /// Further watches and leases are refused.
@@ -36,12 +41,19 @@ pub enum Job {
 pub struct Jobs {
     running: BTreeMap<u64, (Job, oneshot::Sender<()>)>,
     started: u64,
+    /// The first failure of a job. `None` at a prompt, where failures are printed at once.
+    failure: Option<Arc<OnceLock<String>>>,
     printer: Arc<Mutex<Printer>>,
 }
 
 impl Jobs {
     pub fn new(printer: Printer) -> Self {
-        Self { running: BTreeMap::new(), started: 0, printer: Arc::new(Mutex::new(printer)) }
+        Self { running: BTreeMap::new(), started: 0, failure: None, printer: Arc::new(Mutex::new(printer)) }
+    }
+
+    /// Fails if a job has failed since the first call. Scripts call it between their statements.
+    pub fn check_failures(&mut self) -> Result<(), CliError> {
+        self.failure.get_or_insert_default().get().map_or(Ok(()), |text| Err(CliError::new(Kind::General, text.clone())))
     }
 
     /// Fails if no further job can be started.
@@ -57,14 +69,16 @@ impl Jobs {
         let (context, client, runtime) = (Context { shell: None, ..context.clone() }, Client::new(&context.global)?, runtime()?);
         note(format_args!("[{number}] {}", job.title()));
         self.running.insert(number, (job.clone(), stop));
+        let failure = self.failure.clone();
         thread::Builder::new().name("job".into()).spawn(move || {
             runtime.block_on(async {
                 tokio::select! {
                     biased;
                     _ = stopped => {}
-                    Err(error) = job.run(number, &context, client, &printer) => {
+                    Err(error) = job.run(number, &context, client, &printer) => match failure {
+                        Some(first) => _ = first.get_or_init(|| format!("job {number} has ended: {error}")),
                         // If the output is closed, the next command reports that.
-                        let _ = printer.lock()(format!("[{number}] ended: {error}\n"));
+                        None => _ = printer.lock()(format!("[{number}] ended: {error}\n")),
                     }
                 }
             });

@@ -77,6 +77,7 @@ async fn run_script(mut shell: Interpreter, mut script: BufReader<Box<dyn AsyncR
             () = signals.wait() => return Err(at_line(CliError::new(Kind::Signal, "interrupted"))),
             read = read_statement(&mut script) => read.map_err(at_line)?,
         };
+        shell.jobs.check_failures().map_err(at_line)?;
         if statement.is_empty() {
             break;
         }

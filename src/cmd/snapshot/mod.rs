@@ -34,7 +34,7 @@ impl Verb {
             Self::Save(args) => args.run(context).await,
             Self::Status(args) => args.run(&context.output()?),
             Self::Hashkv(args) => args.run(&context.output()?),
-            Self::Restore(args) => args.run(),
+            Self::Restore(args) => args.run(&context.output()?),
         }
     }
 }

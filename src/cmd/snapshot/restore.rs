@@ -7,6 +7,7 @@ use crate::{
     cmd::{
         error::{CliError, note},
         gotext::{NumberError, parse_int},
+        output::{Cell, Output, row},
     },
     core::offline::{
         recovery::DataPaths,
@@ -38,9 +39,9 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self) -> Result<(), CliError> {
+    pub fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
-        self.target.fill(Source::Snapshot { path, skip_hash_check: self.skip_hash_check })
+        self.target.fill(output, Source::Snapshot { path, skip_hash_check: self.skip_hash_check })
     }
 }
 
@@ -69,7 +70,7 @@ pub fn number(text: &str) -> Result<i64, NumberError> {
 
 impl Target {
     /// Makes the directory. The result is reported on standard error, as by etcdutl.
-    pub fn fill(self, from: Source) -> Result<(), CliError> {
+    pub fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
         let wanted = Restore {
             from,
             to: DataPaths {
@@ -91,6 +92,6 @@ impl Target {
             "wrote revision {revision} to {path}, for member {:x} of cluster {:x}",
             cluster.own, cluster.cluster_id
         ));
-        Ok(())
+        output.row_on_request(row!["data_dir" => path.to_string(), "revision" => revision, "member" => Cell::member(cluster.own)])
     }
 }

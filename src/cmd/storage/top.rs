@@ -6,7 +6,7 @@ use crate::cmd::{
     context::Context,
     endpoint::endpoints,
     error::{CliError, note},
-    output::{Cell, Row, row},
+    output::{Cell, Row, clear_screen, row},
 };
 use console::Term;
 use futures_util::future::join_all;
@@ -54,7 +54,7 @@ impl Args {
             let mut rows = self.busiest("prefix", replies.iter().flat_map(|reply| &reply.paths));
             rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
             if Term::stdout().is_term() && !output.has_layout() {
-                Term::stdout().clear_screen()?;
+                clear_screen()?;
                 note(format_args!(
                     "{} in the last second. Ctrl-C ends.",
                     if rows.is_empty() { "No requests" } else { "Requests" }

@@ -2,7 +2,7 @@
 
 use std::{net::TcpListener, time::Instant};
 
-use super::{WITHIN, etcdctl, output, stdout};
+use super::{Running, WITHIN, etcdctl, output, quorate, stdout};
 use crate::common::{Cluster, free_ports, wait_until};
 
 #[tokio::test]
@@ -68,4 +68,19 @@ async fn health_is_reported_for_each_endpoint() {
     let expected: Vec<_> = endpoints.iter().map(|endpoint| Some(endpoint.as_str())).zip([true, true, false].map(Some)).collect();
     assert_eq!(health, expected);
     assert!(String::from_utf8_lossy(&output.stderr).contains("Error: unhealthy cluster"), "{output:?}");
+}
+
+/// Regression: a command continued in the other cluster, and mixed their keys.
+#[tokio::test]
+async fn endpoints_of_two_clusters_are_not_mixed() {
+    let mut clusters: [_; 2] = tokio::join!(Cluster::single(), Cluster::single()).into();
+    let endpoints = clusters.each_ref().map(|cluster| cluster.members[0].endpoint());
+    let status = output(&mut quorate(&endpoints, &["status"])).await;
+    assert!(String::from_utf8_lossy(&status.stderr).contains("another cluster"), "{status:?}");
+    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", "--command-timeout=2s"]));
+    shell.write_line("member list").await;
+    let used = usize::from(shell.lines(1).await[0].contains(&endpoints[1]));
+    clusters[used].members[0].kill();
+    shell.write_line("get k --count-only").await;
+    assert_eq!(shell.finish().await, (vec![], Some(1)));
 }

@@ -236,3 +236,16 @@ async fn tls_works_on_both_sides_but_lends_no_user() {
     assert!(refusal("grpc-proxy", &user).await.contains("common name \"alice\""));
     assert!(refusal("grpc-proxy", &["--trusted-ca-file", &ca]).await.contains("no certificate"));
 }
+
+/// Regression: all watches shared one connection, and waited at the member's limit of streams.
+#[tokio::test]
+async fn more_watches_than_the_streams_of_one_connection() {
+    let cluster = Cluster::start(1, &["--max-concurrent-streams=4"]).await;
+    let proxy = start(&cluster.endpoints(), &[]).await;
+    let (mut watch, _) = Watch::open(&proxy, "", 0).await;
+    for number in 0..20 {
+        let create = WatchCreateRequest { key: format!("k{number}").into(), ..Default::default() };
+        assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
+    }
+    wait_for_watches(&proxy, 21).await;
+}

@@ -279,3 +279,31 @@ async fn signal_cancels_a_pending_lease_grant() {
         drop(connection);
     }
 }
+
+/// Regression: renewals waited for the silent member until the lease had expired.
+#[tokio::test]
+async fn renewals_and_reads_leave_a_silent_member() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let leader = cluster.leader().await;
+    cluster.members.swap(1, leader);
+    let granted = stdout(&mut etcdctl(&cluster.endpoints(), &["lease", "grant", "8"])).await;
+    let mut renewals =
+        Running::start(&mut etcdctl(&cluster.endpoints(), &["lease", "keep-alive", granted.split(' ').nth(1).unwrap()]));
+    let mut shell = Running::start(&mut quorate(&cluster.endpoints(), &["shell", "--command-timeout=8s"]));
+    shell.write_line("put k v").await;
+    let (renewed, _) = tokio::join!(renewals.lines(1), shell.lines(1));
+    cluster.members[0].pause();
+    shell.write_line("get k").await;
+    assert_eq!(shell.lines(2).await, ["k", "v"]);
+    assert_eq!(renewals.lines(1).await, renewed);
+}
+
+#[tokio::test]
+async fn command_that_loses_its_lock_fails_only_under_our_name() {
+    let cluster = Cluster::single().await;
+    let script = format!("ETCDCTL_ENDPOINTS={} \"$0\" lease revoke ${{ETCD_LOCK_KEY#a/}}", cluster.endpoints()[0]);
+    let args = ["lock", "a", "--", "sh", "-c", &script, env!("CARGO_BIN_EXE_quorate")];
+    assert_eq!(run_to_end(&mut etcdctl(&cluster.endpoints(), &args)).await.0, Some(0));
+    let (code, _, errors) = run_to_end(&mut quorate(&cluster.endpoints(), &args)).await;
+    assert!(code == Some(1) && errors.ends_with("the lock was lost while the command ran\n"), "{errors}");
+}

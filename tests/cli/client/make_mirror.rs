@@ -1,11 +1,15 @@
 //! `make-mirror`.
 
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request};
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    time::timeout,
+};
 
 use super::{Running, WITHIN, etcdctl, output, stdout};
 use crate::{
     auth,
-    common::{Cluster, put, range_all, wait_for},
+    common::{Cluster, put, range_all, wait_for, wait_until},
 };
 
 #[tokio::test]
@@ -48,4 +52,22 @@ async fn failures_end_the_mirror_with_their_reason() {
             (Some(1), format!("Error: etcdserver: {error}\n"))
         );
     }
+}
+
+/// Regression: the mirror ended when its destination was down for longer than the timeout.
+#[tokio::test]
+async fn mirror_waits_for_its_destination() {
+    let (source, mut destination) = tokio::join!(Cluster::single(), Cluster::single());
+    put(&mut source.clients().await, "k", "v").await;
+    let args = ["make-mirror", &destination.endpoints()[0], "--command-timeout=2s"];
+    let mut mirror = Running::start(&mut etcdctl(&source.endpoints(), &args));
+    let has_keys = async |cluster: &Cluster, count| range_all(&mut cluster.clients().await).await.unwrap().count == count;
+    wait_until(WITHIN, "the first key arrives", async || has_keys(&destination, 1).await).await;
+    destination.members[0].terminate(WITHIN).await;
+    put(&mut source.clients().await, "next", "v").await;
+    let mut errors = BufReader::new(mirror.child.stderr.take().unwrap()).lines();
+    let note = timeout(WITHIN, errors.next_line()).await.unwrap().unwrap().unwrap();
+    assert!(note.starts_with("Waiting for the destination"), "{note}");
+    destination.members[0].restart().await;
+    wait_until(WITHIN, "the next key arrives", async || has_keys(&destination, 2).await).await;
 }

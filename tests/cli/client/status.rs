@@ -29,3 +29,10 @@ async fn page_follows_the_cluster_after_its_endpoint_is_lost() {
     cluster.members[leader].kill();
     assert_eq!(output(&mut quorate(&cluster.endpoints(), &["status", "--command-timeout=500ms"])).await.status.code(), Some(1));
 }
+
+/// Regression: behind a tunnel, a healthy cluster seemed to have lost its quorum.
+#[tokio::test]
+async fn member_is_asked_at_the_given_endpoint() {
+    let cluster = Cluster::start(1, &["--advertise-client-urls=http://127.0.0.1:1"]).await;
+    assert!(stdout(&mut quorate(&cluster.endpoints(), &["status"])).await.starts_with("Healthy"));
+}

@@ -1,4 +1,4 @@
-//! Our own commands for keys, their output, help and completion, and the shell.
+//! The commands as a user sees them: their output, help and completion, and the shell.
 //!
 //! Each file in `transcripts/` is run against a new server. A line after `$ ` is a command for bash.
 //! Below it are its standard output, its standard error after `! `, and an exit code other than 0
@@ -27,8 +27,41 @@ macro_rules! transcripts {
 }
 
 transcripts!(
-    cas, completion, connecting, cp, del, diff, edit, export, get, help, import, install, log, ls, mv, output, put, script, tree,
-    wait
+    alarm,
+    auth,
+    cas,
+    compaction,
+    completion,
+    connecting,
+    cp,
+    defrag,
+    del,
+    diff,
+    edit,
+    elect,
+    endpoint,
+    export,
+    get,
+    help,
+    import,
+    install,
+    lease,
+    lock,
+    log,
+    ls,
+    member,
+    move_leader,
+    mv,
+    output,
+    put,
+    role,
+    script,
+    snapshot,
+    tree,
+    txn,
+    user,
+    wait,
+    watch
 );
 
 /// Builds a bash command in the cluster's directory, in which `quorate` uses the cluster.
@@ -56,7 +89,7 @@ async fn run(cluster: &Cluster, line: &str) -> String {
 async fn replay(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/commands/transcripts/{name}.txt"));
     let (cluster, expected, mut actual) = (Cluster::single().await, fs::read_to_string(&path).unwrap(), String::new());
-    let random = regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+").unwrap();
+    let random = regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
     for line in expected.lines().filter_map(|line| line.strip_prefix("$ ")) {
         actual += &format!("$ {line}\n{}", random.replace_all(&run(&cluster, line).await, "<random>"));
     }

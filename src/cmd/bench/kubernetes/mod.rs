@@ -40,6 +40,7 @@ use super::{
     usage::Meter,
     wire::Failure,
 };
+use crate::cmd::coordination::Signals;
 use crate::cmd::{error::note, rpc_error::LEASE_NOT_FOUND};
 use objects::{Pod, Stage};
 
@@ -143,7 +144,7 @@ impl Cluster<'_> {
         self.create_objects().await.context("cannot create the objects")?;
         let (streams, lists) = tokio::select! {
             started = self.list_and_watch() => started.context("cannot list and watch the objects")?,
-            Ok(()) = tokio::signal::ctrl_c() => bail!("interrupted"),
+            Ok(()) = Signals::next() => bail!("interrupted"),
         };
         let tallies = MIX.map(|_| RefCell::new(Tally::default()));
         let rows: Vec<usize> = MIX.iter().enumerate().flat_map(|(row, &(_, _, share))| vec![row; share]).collect();

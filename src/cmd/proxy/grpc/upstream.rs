@@ -3,7 +3,13 @@
 //! All calls go to one member, so that a client reads its own writes. That member is checked every
 //! second and after each lost call. If it fails the check, new calls go to another member.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use anyhow::anyhow;
 use bytes::Bytes;
@@ -41,6 +47,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// etcd's servers close connections that ping more often.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// Watches use these connections in turn, because members limit the streams of each.
+const WATCH_CONNECTIONS: usize = 16;
 /// Unread bytes of one call. The connection's window is 1,024 times larger, so that stalled clients
 /// do not block the others.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
@@ -57,8 +65,9 @@ pub struct Link {
     pub url: String,
     pub connector: Connector,
     client: Grpc<Channel>,
-    /// A separate connection, so that watches cannot use up the streams for other calls.
-    watch_client: Grpc<Channel>,
+    /// Separate connections, so that watches cannot use up the streams for other calls.
+    watch_clients: Vec<Grpc<Channel>>,
+    watches_opened: AtomicUsize,
 }
 
 impl Upstream {
@@ -187,14 +196,18 @@ impl Link {
         let (_, response_bytes_max) = flags.message_limits();
         let connect =
             || Grpc::new(settings.connect_with_connector_lazy(connector.clone())).max_decoding_message_size(response_bytes_max);
-        let (client, watch_client) = (connect(), connect());
-        Ok(Arc::new(Self { url, connector, client, watch_client }))
+        let (client, watch_clients) = (connect(), (0..WATCH_CONNECTIONS).map(|_| connect()).collect());
+        Ok(Arc::new(Self { url, connector, client, watch_clients, watches_opened: AtomicUsize::new(0) }))
     }
 
     /// Starts a call, with one attempt.
     pub async fn open(&self, call: &Call, requests: BoxStream<'static, Bytes>) -> Result<Streaming<Bytes>, Status> {
         let path = call.path.parse().map_err(|_| Status::unimplemented("malformed method name"))?;
-        let mut client = if call.method() == "Watch" { self.watch_client.clone() } else { self.client.clone() };
+        let mut client = if call.method() == "Watch" {
+            self.watch_clients[self.watches_opened.fetch_add(1, Ordering::Relaxed) % WATCH_CONNECTIONS].clone()
+        } else {
+            self.client.clone()
+        };
         client.ready().await.map_err(|error| Status::from_error(error.into()))?;
         let request = Request::from_parts(call.metadata.clone(), Extensions::new(), Requests(requests));
         Ok(client.streaming(request, path, Unchanged).await?.into_inner())
