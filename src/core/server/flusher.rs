@@ -60,7 +60,9 @@ const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
 /// One step packs at most this part of the data.
-const PACK_STEP_PART: usize = 64;
+const PACK_STEP_PART: u64 = 64;
+/// Free disk space below which nothing is packed. A step may move one large value.
+const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
 /// They grow with the writes, so that the sweep keeps up.
 const SWEEP_ROWS_MIN: usize = 500;
@@ -288,9 +290,9 @@ impl Flusher {
     fn pack(&self) -> Result<bool> {
         let (durable, until) = (Arc::clone(&self.backend.state().durable), self.clock.now() + FLUSH_INTERVAL);
         // A step needs new pages before it frees the old ones.
-        let step = (self.signal.disk_sizes().in_use as usize / PACK_STEP_PART).min(DEFRAGMENT_STEP_BYTES);
-        let has_space = || self.files.disk_space().is_none_or(|disk| disk.free > 8 * step as u64);
-        while durable.grown_under_snapshot() == 0 && has_space() && durable.pack(step)? {
+        let free = || self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
+        let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize).min(DEFRAGMENT_STEP_BYTES);
+        while durable.grown_under_snapshot() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
             if !self.woken.is_empty() || self.clock.now() >= until {
                 return Ok(true);
             }

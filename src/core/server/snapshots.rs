@@ -7,6 +7,7 @@
 //! decides whether the file replaces the backend or is deleted.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     path::{Path, PathBuf},
     sync::Arc,
@@ -98,11 +99,13 @@ struct DiskReader {
     /// The last key returned; reading resumes after it. (That key with a zero byte appended could
     /// exceed LMDB's limit.)
     after: Vec<u8>,
+    /// Rows of its table up to the end of each block. A transfer may resume after any of them.
+    rows_until: BTreeMap<(Table, Vec<u8>), u64>,
 }
 
 impl DiskReader {
     fn new(disk: Box<dyn DurableRead>) -> Self {
-        Self { disk, tables: &Table::ALL, after: Vec::new() }
+        Self { disk, tables: &Table::ALL, after: Vec::new(), rows_until: Table::ALL.map(|table| ((table, Vec::new()), 0)).into() }
     }
 
     fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
@@ -118,10 +121,13 @@ impl DiskReader {
                     break;
                 }
             }
+            let rows = self.rows_until.get(&(table, self.after.clone())).map(|before| before + block.rows());
             if let Some(last) = block.last_key() {
+                self.rows_until.extend(rows.map(|rows| ((table, last.to_vec()), rows)));
                 last.clone_into(&mut self.after);
                 return Ok(Some(table));
             }
+            rows.map_or(Ok(()), |rows| self.disk.check_row_count(table, rows))?;
             self.tables = others;
             self.after.clear();
         }

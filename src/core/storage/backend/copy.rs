@@ -49,6 +49,12 @@ impl StoreCopy {
             is_complete = self.copy_rows(source, batch, bytes_max)?;
             Ok(())
         })?;
+        if is_complete {
+            let copy = self.target.read()?;
+            for table in Table::ALL {
+                copy.row_count(table)?.map_or(Ok(()), |copied| source.check_row_count(table, copied))?;
+            }
+        }
         Ok(is_complete)
     }
 

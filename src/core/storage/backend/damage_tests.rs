@@ -1,6 +1,6 @@
 //! Tests of damaged state files: they give an error that names the damage, and never wrong data.
 
-use std::{path::Path, sync::Arc};
+use std::{os::unix::fs::FileExt, path::Path, sync::Arc};
 
 use bytes::Bytes;
 
@@ -41,6 +41,17 @@ fn read_all(path: &Path) -> Result<u32> {
 
 fn places(bytes: &[u8], text: &[u8]) -> Vec<usize> {
     bytes.windows(text.len()).enumerate().filter(|(_, window)| *window == text).map(|(at, _)| at).collect()
+}
+
+/// Changes two bytes of a file that may be open.
+fn change(path: &Path, at: usize, new: impl FnOnce(u16) -> u16) {
+    let (file, mut old) = (std::fs::File::options().read(true).write(true).open(path).unwrap(), [0; 2]);
+    file.read_exact_at(&mut old, at as u64).unwrap();
+    file.write_all_at(&new(u16::from_le_bytes(old)).to_le_bytes(), at as u64).unwrap();
+}
+
+fn hide_last_node(path: &Path, page_start: usize) {
+    change(path, page_start + 12, |end_of_nodes| end_of_nodes - 2);
 }
 
 #[test]
@@ -138,15 +149,12 @@ fn lock_file_is_allocated_before_it_is_mapped() {
 /// Regression test: a smaller count of rows in the header of a leaf hid keys until the next scrub.
 #[test]
 fn damaged_leaf_of_an_open_file_hides_no_rows() {
-    use std::os::unix::fs::FileExt;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state.mdb");
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
     let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
-    let count_at = places(&bytes, b"key 0123\0\x01")[0] / page_bytes * page_bytes + 12;
-    let fewer = u16::from_le_bytes([bytes[count_at], bytes[count_at + 1]]) - 2;
-    std::fs::File::options().write(true).open(&path).unwrap().write_all_at(&fewer.to_le_bytes(), count_at as u64).unwrap();
+    hide_last_node(&path, places(&bytes, b"key 0123\0\x01")[0] / page_bytes * page_bytes);
     assert!(disk.scan(Table::Index, &[]).and_then(Iterator::collect::<Result<Vec<_>>>).unwrap_err().is_damage());
     for key in (0..KEYS).map(|number| format!("key {number:04}")) {
         match disk.seek(Table::Index, key.as_bytes()) {
@@ -154,4 +162,44 @@ fn damaged_leaf_of_an_open_file_hides_no_rows() {
             Err(error) => assert!(error.is_damage()),
         }
     }
+}
+
+/// Regression test: the copy lacked the hidden rows, and passed all checks.
+#[test]
+fn damaged_branch_is_not_copied() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    make(&path);
+    let disk = Lmdb::open(&path).unwrap().read().unwrap();
+    let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
+    for branch in (0..bytes.len()).step_by(page_bytes).filter(|page| bytes[page + 10] == 1) {
+        hide_last_node(&path, branch);
+    }
+    assert!(matches!(disk.scan(Table::Record, &[]).unwrap().last(), Some(Err(BackendError::RowCount { .. }))));
+    let mut copy = StoreCopy::new(Arc::new(Lmdb::open(&dir.path().join("copy.mdb")).unwrap()));
+    let end = std::iter::repeat_with(|| copy.step(&*disk, 2000)).find(|step| !matches!(step, Ok(false)));
+    assert!(matches!(end, Some(Err(BackendError::RowCount { .. }))), "{end:?}");
+}
+
+/// Regression test: the table was created again, and all its rows were gone.
+#[test]
+fn damaged_name_of_a_table_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    make(&path);
+    places(&std::fs::read(&path).unwrap(), b"index").into_iter().for_each(|name| change(&path, name + 3, |bytes| bytes ^ 1));
+    assert!(read_all(&path).unwrap_err().to_string().contains("unknown table"));
+}
+
+/// Regression test: the checksum was computed beyond the end of the file, and SIGBUS killed the member.
+#[test]
+fn damaged_length_of_a_large_value_is_an_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    let lmdb = Lmdb::open(&path).unwrap();
+    lmdb.commit(&mut |batch| batch.put(Table::Record, b"large", &[0; 40_000])).unwrap();
+    change(&path, places(&std::fs::read(&path).unwrap(), b"large")[0] - 6, |high| high ^ 0x4000);
+    let disk = lmdb.read().unwrap();
+    assert!(disk.get(Table::Record, b"large").unwrap_err().is_damage());
+    assert!(disk.seek(Table::Record, b"a").unwrap_err().is_damage());
 }

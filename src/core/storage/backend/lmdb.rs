@@ -24,7 +24,10 @@ use heed::{Database, Env, EnvFlags, EnvOpenOptions, RwTxn, WithoutTls, types::By
 use parking_lot::Mutex;
 
 use self::{packing::Packing, read::LmdbRead, removal::GradualRemoval, write::LmdbBatch};
-use super::{BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages};
+use super::{
+    BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
+    table::SECOND_RECORD_TREE,
+};
 use crate::core::storage::writeback::Writeback;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
@@ -134,7 +137,7 @@ impl Lmdb {
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
         let mut open = |name| env.create_database(&mut txn, Some(name)).map(Some).map_err(fault(&place, "open"));
         let trees = Table::ALL.into_iter().map(|table| open(table.name())).collect::<Result<_>>()?;
-        let second_records = open(records::SECOND_TREE)?;
+        let second_records = open(SECOND_RECORD_TREE)?;
         txn.commit().map_err(fault(&place, "open"))?;
         Self::new(env, trees, second_records, place)
     }
@@ -171,7 +174,7 @@ impl Lmdb {
             }
             tables.push(opened);
         }
-        let second_records = env.open_database(&txn, Some(records::SECOND_TREE)).map_err(fault(&place, "open"))?;
+        let second_records = env.open_database(&txn, Some(SECOND_RECORD_TREE)).map_err(fault(&place, "open"))?;
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
         Self::new(env, tables, second_records, place)
@@ -241,8 +244,11 @@ impl Lmdb {
 
 /// Returns whether LMDB found damage in its file.
 pub(super) fn is_damage(error: &heed::Error) -> bool {
-    use heed::MdbError::{Corrupted, Incompatible, Invalid, PageFull, PageNotFound, Panic};
-    matches!(error, heed::Error::Mdb(Corrupted | Incompatible | Invalid | PageFull | PageNotFound | Panic))
+    use heed::MdbError::{BadDbi, BadTxn, Corrupted, Incompatible, Invalid, MapResized, PageFull, PageNotFound, Panic};
+    matches!(
+        error,
+        heed::Error::Mdb(BadDbi | BadTxn | Corrupted | Incompatible | Invalid | MapResized | PageFull | PageNotFound | Panic)
+    )
 }
 
 /// The part of an error message that says what an operator can do.

@@ -63,6 +63,8 @@ pub enum BackendError {
     /// A row does not have the layout of its table, or its checksum is wrong.
     #[error("damaged row in table {table} at key {key:02x?}; {DAMAGE_REMEDY}")]
     Damaged { table: &'static str, key: Vec<u8> },
+    #[error("table {table} should have {counted} rows, but {found} were found; {DAMAGE_REMEDY}")]
+    RowCount { table: &'static str, counted: u64, found: u64 },
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
     Missing(crate::core::revision::Revision),
@@ -72,7 +74,7 @@ impl BackendError {
     /// Returns whether data on disk is damaged, rather than temporarily unreadable.
     pub fn is_damage(&self) -> bool {
         match self {
-            Self::Damaged { .. } | Self::DamagedFile { .. } | Self::Missing(_) => true,
+            Self::Damaged { .. } | Self::DamagedFile { .. } | Self::RowCount { .. } | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => lmdb::is_damage(source),
             Self::Io { .. } | Self::DiskFull { .. } => false,
         }
@@ -140,6 +142,20 @@ pub trait DurableRead: Send {
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>>;
     /// The dictionaries of this store that were prepared for reading.
     fn dictionaries(&self) -> &Dictionaries;
+    /// Returns the number of rows as it was counted during writes, if it was.
+    fn row_count(&self, _table: Table) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no later
+    /// check of the copy would show that.
+    fn check_row_count(&self, table: Table, found: u64) -> Result<()> {
+        match self.row_count(table)? {
+            Some(counted) if counted != found => Err(BackendError::RowCount { table: table.name(), counted, found }),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the last row.
     fn last(&self, table: Table) -> Result<Option<Row<'_>>>;
 }

@@ -27,6 +27,8 @@
 
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
+use super::{Row, Table, table::SECOND_RECORD_TREE};
+
 /// In larger files only the branches are checked at once, so that a start is fast. Scans check the
 /// leaves with [`check_leaf`].
 const LEAVES_BYTES_MAX: u64 = 512 << 20;
@@ -106,9 +108,17 @@ pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
     if borders == 0 { Ok(()) } else { damage(format!("the rows of page {} do not fill it", page.number)) }
 }
 
+/// Checks that this is the first of enough pages for a value.
+pub(super) fn check_large_value(page: &[u8], length: usize) -> Result<()> {
+    if short(page, 10) != usize::from(OVERFLOW) || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page.len()) as u64 {
+        return damage(format!("page {} does not begin a value of {length} bytes", number(&page[..8])));
+    }
+    Ok(())
+}
+
 /// Returns the row before `key`, which is a part of a checked leaf. `None` unless all of that row
 /// is in this leaf.
-pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<super::Row<'a>> {
+pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
     let node = u16::try_from(key.as_ptr().addr().checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?).ok()?;
     let (nodes, _) = leaf.get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, 12))?.as_chunks::<2>();
     let row = nodes.iter().position(|at| *at == node.to_le_bytes())?.checked_sub(1)?;
@@ -154,6 +164,10 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, g
             return damage("its tree of tables has a row that is not a table".into());
         }
         let name = String::from_utf8_lossy(row.key).into_owned();
+        // A table with a damaged name would be created again, empty.
+        if Table::from_name(&name).is_none() && name != SECOND_RECORD_TREE {
+            return damage(format!("it has an unknown table, {name:?}"));
+        }
         trees.push((name, Tree::read(row.value)));
         Ok(())
     })?;

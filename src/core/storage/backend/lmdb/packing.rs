@@ -13,12 +13,19 @@ use super::{DurableRead, Lmdb, LmdbBatch, LmdbRead, Result, Table, fault, pages,
 
 const DELETED_PART: usize = 10;
 const SAVED_PART: usize = 6;
+/// The deletes of earlier runs are unknown. With this guess, up to a million records are measured at once.
+const DELETED_AT_START: usize = 100_000;
 
-#[derive(Default)]
 pub struct Packing {
     /// Records that were deleted since the last measurement began.
     pub deleted: usize,
     measuring: Option<Measurement>,
+}
+
+impl Default for Packing {
+    fn default() -> Self {
+        Self { deleted: DELETED_AT_START, measuring: None }
+    }
 }
 
 #[derive(Default)]

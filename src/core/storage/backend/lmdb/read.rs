@@ -35,8 +35,17 @@ impl LmdbRead {
         // LMDB does not accept an empty key.
         let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
         let rows = tree.range(&self.txn, &(start, Bound::Unbounded)).map_err(fault(&self.file.place, "read"))?;
-        let mut scan =
-            TreeScan { file: &self.file, table, rows: Some(rows), first: None, leaf: &[], read_ahead: ReadAhead::default() };
+        let mut scan = TreeScan {
+            file: &self.file,
+            table,
+            rows: Some(rows),
+            first: None,
+            counted: None,
+            found: 0,
+            leaf: &[],
+            read_ahead: ReadAhead::default(),
+        };
+        scan.counted = from.is_empty().then(|| tree.len(&self.txn)).transpose().map_err(fault(&self.file.place, "read"))?;
         scan.first = scan.advance()?;
         if from.is_empty() {
             return Ok(scan);
@@ -61,6 +70,7 @@ impl DurableRead for LmdbRead {
         let second = self.file.second_records.filter(|_| table == Table::Record);
         for tree in [self.file.trees[table as usize], second].into_iter().flatten() {
             if let Some(stored) = tree.get(&self.txn, key).map_err(fault(&self.file.place, "read"))? {
+                self.file.check_length(stored)?;
                 return checked(table, key, stored).map(Some);
             }
         }
@@ -84,6 +94,11 @@ impl DurableRead for LmdbRead {
         })
     }
 
+    fn row_count(&self, table: Table) -> Result<Option<u64>> {
+        let counts = self.file.trees_of(&self.txn, table)?.into_iter().flatten().map(|tree| tree.len(&self.txn));
+        counts.sum::<heed::Result<_>>().map(Some).map_err(fault(&self.file.place, "read"))
+    }
+
     fn dictionaries(&self) -> &Dictionaries {
         &self.file.dictionaries
     }
@@ -91,7 +106,28 @@ impl DurableRead for LmdbRead {
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
         let [_, Some(tree)] = self.file.trees_of(&self.txn, table)? else { return Ok(None) };
         let row = tree.last(&self.txn).map_err(fault(&self.file.place, "read"))?;
-        row.map(|row| checked_row(table, row)).transpose()
+        row.map(|row| self.file.check_length(row.1).and_then(|()| checked_row(table, row))).transpose()
+    }
+}
+
+impl OpenFile {
+    /// Checks the length of a large value. Reading beyond the file would kill the process.
+    fn check_length(&self, stored: &[u8]) -> Result<()> {
+        let page = (stored.len() > self.page_bytes).then(|| self.page_of(stored)).flatten();
+        page.map_or(Ok(()), |page| pages::check_large_value(page, stored.len())).map_err(|error| page_error(error, &self.place))
+    }
+
+    /// Returns the page in which a key or value of a read transaction begins. `None` for a file from
+    /// a system with larger pages, where the address does not show that.
+    fn page_of<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        if self.page_bytes > rustix::param::page_size() {
+            return None;
+        }
+        let start = ptr::with_exposed_provenance(bytes.as_ptr().addr() & !(self.page_bytes - 1));
+        // SAFETY: the rows of a read transaction point into the memory map. These bytes are in the same
+        // page of the system, and LMDB does not change the page while the transaction is open.
+        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
+        Some(unsafe { std::slice::from_raw_parts(start, self.page_bytes) })
     }
 }
 
@@ -102,6 +138,9 @@ pub struct TreeScan<'a> {
     /// `None` after the last row.
     rows: Option<RoRange<'a, Raw, Raw>>,
     first: Option<Row<'a>>,
+    /// The rows that a scan of the whole tree must find.
+    counted: Option<u64>,
+    found: u64,
     /// The last checked leaf.
     leaf: &'a [u8],
     read_ahead: ReadAhead,
@@ -112,8 +151,12 @@ impl<'a> TreeScan<'a> {
     fn advance(&mut self) -> Result<Option<Row<'a>>> {
         let Some(row) = self.rows.as_mut().and_then(Iterator::next) else {
             self.rows = None;
-            return Ok(None);
+            return match self.counted.take().filter(|counted| *counted != self.found) {
+                Some(counted) => Err(BackendError::RowCount { table: self.table.name(), counted, found: self.found }),
+                None => Ok(None),
+            };
         };
+        self.found += 1;
         self.check(row.map_err(fault(&self.file.place, "read"))?).map(Some)
     }
 
@@ -130,22 +173,14 @@ impl<'a> TreeScan<'a> {
             return checked_joined_row(self.table, row, key.len());
         }
         // A large value has its own pages.
+        self.file.check_length(stored)?;
         self.read_ahead.visit(stored);
         checked_row(self.table, (key, stored))
     }
 
     #[inline(never)]
     fn enter_leaf(&mut self, key: &'a [u8]) -> Result<()> {
-        let page_bytes = self.file.page_bytes;
-        // In a file from a system with larger pages, the address does not show where a page begins.
-        if page_bytes > rustix::param::page_size() {
-            return Ok(());
-        }
-        let start = ptr::with_exposed_provenance(key.as_ptr().addr() & !(page_bytes - 1));
-        // SAFETY: the keys of a read transaction point into the memory map. These bytes are in the same
-        // page of the system, and LMDB does not change the page while the transaction is open.
-        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
-        let leaf = unsafe { std::slice::from_raw_parts(start, page_bytes) };
+        let Some(leaf) = self.file.page_of(key) else { return Ok(()) };
         pages::check_leaf(leaf).map_err(|error| page_error(error, &self.file.place))?;
         self.read_ahead.visit(leaf);
         self.leaf = leaf;

@@ -11,9 +11,6 @@ use heed::RoTxn;
 
 use super::{OpenFile, Result, Table, Tree, fault, rows::checked_row};
 
-/// The first tree has the name of the table.
-pub const SECOND_TREE: &str = "record2";
-
 #[derive(Clone, Copy)]
 pub struct RecordTrees {
     pub front: Tree,
