@@ -38,7 +38,7 @@ pub use received::ReceivedRecord;
 pub use record::{decode_record, encode_record, key_in, value_of, without_value};
 pub use scan::Scan;
 pub use store::{MvccStore, RevisionRefusal, StoredRevisions};
-pub use usage::usage_by_prefix;
+pub use usage::{middle_key, usage_by_prefix};
 pub use view::{Found, View};
 pub use write_txn::{WriteTxn, WriterDisk};
 

@@ -5,7 +5,10 @@ use std::{cmp::Reverse, collections::BTreeMap, mem::replace};
 use bytes::Bytes;
 use quorate_proto::storage::{PrefixUsage, UsageResponse};
 
-use super::view::{Found, View};
+use super::{
+    record::key_in,
+    view::{Found, View},
+};
 use crate::core::{
     key_range::parent_path,
     revision::Revision,
@@ -14,49 +17,90 @@ use crate::core::{
 
 /// The largest paths are reported, up to this number. The total includes all.
 const PATHS_MAX: usize = 1000;
+/// Records that are read to find the middle of a prefix.
+const SAMPLES: i64 = 256;
 
-/// Returns the usage of the keys on disk below `prefix`, by their paths up to `depth` levels deeper.
-/// `view` must be of the newest revision.
+/// The usage of some keys.
+#[derive(Default)]
+pub struct Usage {
+    paths: BTreeMap<Bytes, PrefixUsage>,
+    total: PrefixUsage,
+    /// Small paths were dropped.
+    more: bool,
+}
+
+/// Splits the keys of a prefix into two parts of about equal size, which can be counted at the same time.
+pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
+    let mut keys = Vec::new();
+    for sample in 0..SAMPLES {
+        let main = i128::from(view.upper().main) * i128::from(sample) / i128::from(SAMPLES);
+        view.records(Revision::new(main as i64, 0), |_, _, record| {
+            keys.extend(key_in(record).filter(|key| key.starts_with(prefix) && !table::is_long(key)).map(Bytes::copy_from_slice));
+            Ok(false)
+        })?;
+    }
+    keys.sort_unstable();
+    keys.dedup();
+    Ok(keys.get(keys.len() / 2).unwrap_or(prefix).clone())
+}
+
+/// Counts the keys on disk below `prefix`, from `start` and before `end`, by their paths up to `depth`
+/// levels deeper. `view` must be of the newest revision.
 ///
 /// # Errors
 /// If the disk cannot be read.
-pub fn usage_by_prefix(view: &View, prefix: &Bytes, depth: usize) -> Result<UsageResponse> {
+pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<Usage> {
     let _pin = view.state().long.pin();
-    let mut counter = Counter {
-        view,
-        prefix,
-        depth,
-        run: PrefixUsage::default(),
-        paths: BTreeMap::new(),
-        total: PrefixUsage::default(),
-        more: false,
-    };
+    let mut counter = Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: Usage::default() };
+    let is_inside = |key: &[u8]| end.map_or_else(|| key.starts_with(prefix), |end| key < end);
     let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
-    table::escape(prefix, &mut from);
+    table::escape(start, &mut from);
     for row in view.disk()?.scan(Table::Index, &from[..from.len().min(table::BACKEND_KEY_BYTES_MAX)])? {
         let (at, value) = row?;
-        if !at.starts_with(&from) {
-            break;
-        }
         let damaged = || BackendError::Damaged { table: Table::Index.name(), key: at.to_vec() };
         let (escaped, revision) = table::split_index_key(at).ok_or_else(damaged)?;
         let version = Version::decode(value).ok_or_else(damaged)?;
+        let key = table::unescaped(escaped, &mut buffer);
+        if !is_inside(key) {
+            break;
+        }
         if revision <= view.upper() {
             let is_newest = replace(&mut previous, escaped) != escaped;
-            counter.count(table::unescaped(escaped, &mut buffer), is_newest, revision, version)?;
+            counter.count(key, is_newest, revision, version)?;
         }
     }
-    let long = view.state().long.versions().range(IndexKey::new(prefix.clone(), view.upper())..);
+    let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);
     let mut previous = Bytes::new();
-    for entry in long.take_while(|entry| entry.key().key.starts_with(prefix)) {
+    for entry in long.take_while(|entry| is_inside(&entry.key().key)) {
         let IndexKey { key, revision } = entry.key();
         if *revision <= view.upper() {
             counter.count(key, replace(&mut previous, key.clone()) != *key, *revision, *entry.value())?;
         }
     }
-    counter.end_run(&[]);
-    let paths = counter.take_largest();
-    Ok(UsageResponse { paths, total: Some(PrefixUsage { prefix: prefix.clone(), ..counter.total }), more: counter.more })
+    counter.end_run(end.unwrap_or_default());
+    Ok(counter.usage)
+}
+
+impl Usage {
+    /// Joins the usage of two parts.
+    pub fn join(mut self, other: Self, prefix: Bytes) -> UsageResponse {
+        other.paths.values().for_each(|path| self.add_to_path(path));
+        add(&mut self.total, &other.total);
+        let paths = self.take_largest();
+        UsageResponse { paths, total: Some(PrefixUsage { prefix, ..self.total }), more: self.more || other.more }
+    }
+
+    fn add_to_path(&mut self, part: &PrefixUsage) {
+        self.paths.entry(part.prefix.clone()).and_modify(|sum| add(sum, part)).or_insert_with(|| part.clone());
+    }
+
+    fn take_largest(&mut self) -> Vec<PrefixUsage> {
+        let mut paths: Vec<_> = std::mem::take(&mut self.paths).into_values().collect();
+        paths.sort_by_key(|path| Reverse(path.version_bytes));
+        self.more |= paths.len() > PATHS_MAX;
+        paths.truncate(PATHS_MAX);
+        paths
+    }
 }
 
 struct Counter<'a> {
@@ -65,9 +109,8 @@ struct Counter<'a> {
     depth: usize,
     /// The usage of the last consecutive keys with the same path.
     run: PrefixUsage,
-    paths: BTreeMap<Bytes, PrefixUsage>,
-    total: PrefixUsage,
-    more: bool,
+    start: &'a [u8],
+    usage: Usage,
 }
 
 impl Counter<'_> {
@@ -101,26 +144,21 @@ impl Counter<'_> {
         if run.versions == 0 {
             return;
         }
-        let path =
-            self.paths.entry(run.prefix.clone()).or_insert_with(|| PrefixUsage { prefix: run.prefix, ..Default::default() });
-        for sum in [path, &mut self.total] {
-            sum.keys += run.keys;
-            sum.bytes += run.bytes;
-            sum.versions += run.versions;
-            sum.version_bytes += run.version_bytes;
-        }
-        if self.paths.len() > 4 * PATHS_MAX {
-            // Paths of the next key may get more keys, so they stay.
-            let open: Vec<_> = self.paths.extract_if(.., |path, _| next_key.starts_with(path)).collect();
-            self.paths = self.take_largest().into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
+        let usage = &mut self.usage;
+        usage.add_to_path(&run);
+        add(&mut usage.total, &run);
+        if usage.paths.len() > 4 * PATHS_MAX {
+            // These paths may get more keys, here or in the other part. So they stay.
+            let open: Vec<_> =
+                usage.paths.extract_if(.., |path, _| next_key.starts_with(path) || self.start.starts_with(path)).collect();
+            usage.paths = usage.take_largest().into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
         }
     }
+}
 
-    fn take_largest(&mut self) -> Vec<PrefixUsage> {
-        let mut paths: Vec<_> = std::mem::take(&mut self.paths).into_values().collect();
-        paths.sort_by_key(|path| Reverse(path.version_bytes));
-        self.more |= paths.len() > PATHS_MAX;
-        paths.truncate(PATHS_MAX);
-        paths
-    }
+fn add(sum: &mut PrefixUsage, part: &PrefixUsage) {
+    sum.keys += part.keys;
+    sum.bytes += part.bytes;
+    sum.versions += part.versions;
+    sum.version_bytes += part.version_bytes;
 }
