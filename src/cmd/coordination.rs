@@ -74,12 +74,9 @@ impl<'c> Lease<'c> {
         let grant =
             client.call(Retry::AtMostOnce, request, async |connection, request| connection.lease().lease_grant(request).await);
         let id = grant.await?.id;
-        Ok(Self {
-            client,
-            id,
-            renewals: Box::pin(lease::renew_until_expired(client, id, dial_timeout, |_| Ok(()))),
-            is_lost: false,
-        })
+        // The first renewal may take as long as the lease lives. A second is added to this.
+        let patience = dial_timeout.max(Duration::from_secs(ttl.unsigned_abs().saturating_sub(1)));
+        Ok(Self { client, id, renewals: Box::pin(lease::renew_until_expired(client, id, patience, |_| Ok(()))), is_lost: false })
     }
 
     pub fn is_lost(&self) -> bool {

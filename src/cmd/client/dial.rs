@@ -51,6 +51,12 @@ impl Client {
         Some(connection)
     }
 
+    /// Waits until the member of a connection is unusable, and returns a new connection.
+    pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
+        self.fail_over(connection.until_unusable().await.message());
+        self.connection_without_deadline().await
+    }
+
     /// Returns a connector to an endpoint, with this client's TLS settings.
     pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
         let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
@@ -114,12 +120,21 @@ impl Client {
         match connection.check_leader().await {
             Err(status) if rpc_error::is_transport(&status) => Err(rpc_error::text(&status)),
             Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
-            Ok(cluster) if self.global.explains_timeouts && *self.state.lock().cluster.get_or_insert(cluster) != cluster => {
-                Err(format!("it belongs to another cluster, {cluster:x}"))
-            }
+            Ok(cluster) => self.check_cluster(cluster).map(|()| Dialed::Usable(connection)),
             // Servers check the leader first. So a refusal for a missing login also proves a leader.
             _ => Ok(Dialed::Usable(connection)),
         }
+    }
+
+    /// Refuses an endpoint of another cluster than the first one. etcdctl does not.
+    fn check_cluster(&self, cluster: u64) -> Result<(), String> {
+        if self.global.explains_timeouts
+            && self.has_other_endpoints()
+            && *self.state.lock().cluster.get_or_insert(cluster) != cluster
+        {
+            return Err(format!("it belongs to another cluster, {cluster:x}"));
+        }
+        Ok(())
     }
 
     /// Logs in. Returns the server's refusal, if there is one.
@@ -128,6 +143,7 @@ impl Client {
             Err(status) if rpc_error::is_transport(&status) || status.code() == Code::Unavailable => {
                 Err(rpc_error::text(&status))
             }
+            Ok(Some(cluster)) => self.check_cluster(cluster).map(|()| None),
             answer => Ok(answer.err()),
         }
     }
@@ -141,7 +157,7 @@ enum Dialed {
 impl Connection {
     /// Returns when the member is silent or has no leader. One that was just cut off from the
     /// others needs an election timeout to notice it.
-    pub(super) async fn until_unusable(&self) -> Status {
+    async fn until_unusable(&self) -> Status {
         loop {
             sleep(LEADER_CHECK_INTERVAL).await;
             match timeout(SILENCE_MAX, self.check_leader()).await {

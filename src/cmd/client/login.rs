@@ -68,23 +68,24 @@ impl Login {
     }
 
     /// Logs in, if there is a user, and stores the token.
+    /// With a new token, it returns the id of the cluster.
     ///
     /// # Errors
     /// The server refuses the login. Disabled authentication is no error.
-    pub async fn log_in(&self, channel: Channel) -> Result<(), Status> {
-        let Some(User { name, password }) = self.user.clone() else { return Ok(()) };
+    pub async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
+        let Some(User { name, password }) = self.user.clone() else { return Ok(None) };
         let request = AuthenticateRequest { name, password };
-        let token = match AuthClient::new(channel).authenticate(request).await {
-            Ok(answer) => answer.into_inner().token,
+        let answer = match AuthClient::new(channel).authenticate(request).await {
+            Ok(answer) => answer.into_inner(),
             Err(status) if status.message() == "etcdserver: authentication is not enabled" => {
                 *self.token.write() = None;
-                return Ok(());
+                return Ok(None);
             }
             Err(status) => return Err(status),
         };
-        let token = token.parse().map_err(|_| Status::internal("the server's token cannot be sent"))?;
+        let token = answer.token.parse().map_err(|_| Status::internal("the server's token cannot be sent"))?;
         *self.token.write() = Some(token);
-        Ok(())
+        Ok(answer.header.map(|header| header.cluster_id))
     }
 
     /// Whether a new token may help after this refusal.

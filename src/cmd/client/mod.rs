@@ -43,8 +43,6 @@ use tonic::{
 
 /// Limit of attempts for an idempotent request. Source: etcd's client.
 const ATTEMPTS_MAX: u32 = 100;
-/// A deadline is not split into shorter attempts.
-const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
 /// Limit of logins for one request.
 const LOGINS_MAX: u32 = 3;
 /// Pause before a request is sent again. Source: etcd's client.
@@ -205,10 +203,8 @@ impl Client {
         Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Arc::default() })
     }
 
-    /// The deadline for one attempt that leaves time for another endpoint, if there is one.
-    pub fn attempt_deadline(&self, end: Instant) -> Instant {
-        let half = end.saturating_duration_since(Instant::now()) / 2;
-        if self.endpoints.len() > 1 && half > ATTEMPT_TIME_MIN { end - half } else { end }
+    pub fn has_other_endpoints(&self) -> bool {
+        self.endpoints.len() > 1
     }
 
     /// The deadline of a command that starts now.
@@ -254,18 +250,25 @@ impl Client {
             if let Some(status) = self.login_error() {
                 return Err(RpcError::Login(Box::new(status)));
             }
-            let mut request = Request::new(message.clone());
-            announce_version(&mut request);
+            let send = |connection| {
+                let mut request = Request::new(message.clone());
+                announce_version(&mut request);
+                if let Some(deadline) = deadline {
+                    request.set_timeout(deadline.saturating_duration_since(Instant::now()));
+                }
+                rpc(connection, request)
+            };
             let answer = match deadline {
                 Some(deadline) => {
-                    request.set_timeout(deadline.saturating_duration_since(Instant::now()));
-                    let may_leave = retry == Retry::Idempotent && attempt == 1 && self.endpoints.len() > 1;
+                    let may_leave = retry == Retry::Idempotent && attempt == 1 && self.has_other_endpoints();
+                    // The first request continues, because its member may only be slow.
+                    let elsewhere = Box::pin(async { send(Box::pin(self.replace_if_unusable(&connection)).await).await });
                     tokio::select! {
-                        answer = timeout_at(deadline, rpc(connection.clone(), request)) => answer.map_err(|_| self.deadline_error())?,
-                        status = Box::pin(connection.until_unusable()), if may_leave => Err(status),
+                        answer = timeout_at(deadline, send(connection.clone())) => answer.map_err(|_| self.deadline_error())?,
+                        answer = elsewhere, if may_leave => answer,
                     }
                 }
-                None => rpc(connection, request).await,
+                None => send(connection).await,
             };
             let status = match answer {
                 Ok(answer) => {
@@ -295,7 +298,7 @@ impl Client {
     fn may_send_again(&self, retry: Retry, status: &Status) -> bool {
         let learner = status.message() == "etcdserver: rpc not supported for learner";
         let lost = status.code() == Code::Unavailable || rpc_error::is_transport(status);
-        (learner && self.endpoints.len() > 1) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
+        (learner && self.has_other_endpoints()) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
     }
 
     /// Returns the open connection, or connects to the first endpoint that responds, in rounds

@@ -13,13 +13,13 @@ use crate::cmd::{
     rpc_error::{self, LEASE_NOT_FOUND},
 };
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
-use std::{ffi::OsString, time::Duration};
+use std::{convert::Infallible, ffi::OsString, time::Duration};
 use tokio::{
     sync::mpsc,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status};
 
 /// Pause after a broken stream. Source: etcd's client.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -87,81 +87,71 @@ pub async fn renew_until_expired(
 ) -> Result<(), CliError> {
     // The time to live is unknown before the first response. Until then, the limit is the dial
     // timeout and one second.
-    let mut alive_until = Instant::now() + dial_timeout + Duration::from_secs(1);
+    let mut ttl = dial_timeout + Duration::from_secs(1);
+    let (renewals, mut renewed) = mpsc::channel(1);
+    let mut streams = Box::pin(renew_on_streams(client, id, &renewals));
     loop {
-        let Ok(connection) = timeout_at(alive_until, client.connection_without_deadline()).await else { return Ok(()) };
-        let opened = timeout_at(client.attempt_deadline(alive_until), open(client, connection, id))
-            .await
-            .unwrap_or_else(|_| Err(silence()));
-        let status = match opened {
-            Ok((requests, replies)) => match renew(client, id, requests, replies, &mut alive_until, &mut on_renewal).await? {
-                None => return Ok(()),
-                Some(status) => status,
-            },
-            Err(status) => status,
+        let reply = tokio::select! {
+            biased;
+            Some(reply) = renewed.recv() => reply,
+            refusal = &mut streams => return Err(refusal),
+            Some(reply) = Box::pin(renew_elsewhere(client, id, ttl / 2)) => reply,
+            () = sleep(ttl) => return Ok(()),
         };
-        if client.can_refresh_token(&status) && client.login_error().is_none() && Instant::now() < alive_until {
-            client.reconnect(&rpc_error::text(&status));
-            sleep(RETRY_PAUSE).await;
-            continue;
-        }
-        let lost = rpc_error::is_transport(&status) || matches!(status.code(), Code::Unavailable | Code::Internal);
-        if !lost {
-            return Err(CliError::new(Kind::Connection, rpc_error::text(&status)));
-        }
-        if Instant::now() >= alive_until {
+        if reply.ttl <= 0 {
             return Ok(());
         }
-        client.fail_over(&rpc_error::text(&status));
-        sleep(RETRY_PAUSE.min((alive_until - Instant::now()) / 4)).await;
+        ttl = Duration::from_secs(reply.ttl.unsigned_abs());
+        on_renewal(&reply)?;
     }
 }
 
-fn silence() -> Status {
-    Status::unavailable("no answer in time")
+/// Renews through another endpoint after a delay. The stream stays open, because it may only be slow.
+async fn renew_elsewhere(client: &Client, id: i64, delay: Duration) -> Option<LeaseKeepAliveResponse> {
+    if !client.has_other_endpoints() {
+        return None;
+    }
+    sleep(delay).await;
+    client.fail_over("a renewal is overdue");
+    // The stream reports refusals.
+    client.call_until(Some(Instant::now() + delay), Retry::Idempotent, LeaseKeepAliveRequest { id }, renew_once).await.ok()
 }
 
-type Requests = mpsc::Sender<LeaseKeepAliveRequest>;
+/// Renews on one stream after another, until the server refuses.
+async fn renew_on_streams(client: &Client, id: i64, renewals: &mpsc::Sender<LeaseKeepAliveResponse>) -> CliError {
+    loop {
+        let Err(status) = renew_on_stream(client, id, renewals).await;
+        if client.can_refresh_token(&status) && client.login_error().is_none() {
+            client.reconnect(&rpc_error::text(&status));
+        } else if rpc_error::is_transport(&status) || matches!(status.code(), Code::Unavailable | Code::Internal) {
+            client.fail_over(&rpc_error::text(&status));
+        } else {
+            return CliError::new(Kind::Connection, rpc_error::text(&status));
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+}
 
-/// Opens a stream and sends the first renewal with it, because the server does not respond before.
-async fn open(client: &Client, connection: Connection, id: i64) -> Result<(Requests, Streaming<LeaseKeepAliveResponse>), Status> {
+async fn renew_on_stream(
+    client: &Client,
+    id: i64,
+    renewals: &mpsc::Sender<LeaseKeepAliveResponse>,
+) -> Result<Infallible, Status> {
+    let connection = client.connection_without_deadline().await;
     if let Some(status) = client.login_error() {
         return Err(status);
     }
-    // Only one renewal is in progress at a time.
+    // The first renewal opens the stream, because the server does not respond before.
     let (requests, receiver) = mpsc::channel(1);
     requests.try_send(LeaseKeepAliveRequest { id }).expect("a new channel has room for one");
     let mut request = Request::new(ReceiverStream::new(receiver));
     require_leader(&mut request);
-    let replies = connection.lease().lease_keep_alive(request).await?.into_inner();
-    Ok((requests, replies))
-}
-
-/// Renews the lease on one stream. Returns `None` when the lease has expired, or the status that
-/// ended the stream.
-async fn renew(
-    client: &Client,
-    id: i64,
-    requests: Requests,
-    mut replies: Streaming<LeaseKeepAliveResponse>,
-    alive_until: &mut Instant,
-    on_renewal: &mut impl FnMut(&LeaseKeepAliveResponse) -> Result<(), CliError>,
-) -> Result<Option<Status>, CliError> {
-    let ended = || Some(Status::unavailable("the keep-alive stream ended"));
+    let mut replies = connection.lease().lease_keep_alive(request).await?.into_inner();
+    let ended = || Status::unavailable("the keep-alive stream ended");
     loop {
-        let reply = match timeout_at(client.attempt_deadline(*alive_until), replies.message()).await {
-            Err(_) => return Ok(Some(silence())),
-            Ok(Err(status)) => return Ok(Some(status)),
-            Ok(Ok(None)) => return Ok(ended()),
-            Ok(Ok(Some(reply))) => reply,
-        };
-        let Some(ttl) = u64::try_from(reply.ttl).ok().filter(|ttl| *ttl > 0) else { return Ok(None) };
-        let ttl = Duration::from_secs(ttl);
-        *alive_until = Instant::now() + ttl;
-        on_renewal(&reply)?;
-        sleep(ttl / 3).await;
-        if requests.send(LeaseKeepAliveRequest { id }).await.is_err() {
-            return Ok(ended());
-        }
+        let reply = replies.message().await?.ok_or_else(ended)?;
+        renewals.send(reply).await.map_err(|_| ended())?;
+        sleep(Duration::from_secs(reply.ttl.unsigned_abs()) / 3).await;
+        requests.send(LeaseKeepAliveRequest { id }).await.map_err(|_| ended())?;
     }
 }

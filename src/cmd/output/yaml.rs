@@ -26,5 +26,9 @@ fn mark_ambiguous(value: Value, prefix: &str) -> Value {
 
 fn is_ambiguous(text: &str) -> bool {
     let is_number_or_time = text.contains(['_', ':', '-']) && text.chars().all(|c| c.is_ascii_digit() || "_:-+. TtZ".contains(c));
-    is_number_or_time || ["y", "n", "yes", "no", "on", "off", "<<", "="].iter().any(|word| word.eq_ignore_ascii_case(text))
+    let is_grouped_number =
+        text.contains('_') && text.trim_start_matches(['+', '-', '.']).starts_with(|c: char| c.is_ascii_digit());
+    is_number_or_time
+        || is_grouped_number
+        || ["y", "n", "yes", "no", "on", "off", "<<", "="].iter().any(|word| word.eq_ignore_ascii_case(text))
 }

@@ -55,6 +55,8 @@ impl Args {
             rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
             if Term::stdout().is_term() && !output.has_layout() {
                 clear_screen()?;
+                // Two lines of titles, and one for the cursor.
+                rows.truncate(usize::from(Term::stdout().size().0).saturating_sub(3 + errors.len()).max(1));
                 note(format_args!(
                     "{} in the last second. Ctrl-C ends.",
                     if rows.is_empty() { "No requests" } else { "Requests" }

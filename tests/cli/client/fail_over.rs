@@ -3,7 +3,10 @@
 use std::{net::TcpListener, time::Instant};
 
 use super::{Running, WITHIN, etcdctl, output, quorate, stdout};
-use crate::common::{Cluster, free_ports, wait_until};
+use crate::{
+    auth,
+    common::{Cluster, free_ports, wait_until},
+};
 
 #[tokio::test]
 async fn dead_endpoint_is_skipped() {
@@ -73,11 +76,16 @@ async fn health_is_reported_for_each_endpoint() {
 /// Regression: a command continued in the other cluster, and mixed their keys.
 #[tokio::test]
 async fn endpoints_of_two_clusters_are_not_mixed() {
-    let mut clusters: [_; 2] = tokio::join!(Cluster::single(), Cluster::single()).into();
+    check_not_mixed(tokio::join!(Cluster::single(), Cluster::single()).into(), "--debug=false").await;
+    let secured = || Box::pin(auth::cluster(1, &[], &[]));
+    check_not_mixed(tokio::join!(secured(), secured()).into(), &format!("--user=root:{}", auth::PASSWORD)).await;
+}
+
+async fn check_not_mixed(mut clusters: [Cluster; 2], flag: &str) {
     let endpoints = clusters.each_ref().map(|cluster| cluster.members[0].endpoint());
-    let status = output(&mut quorate(&endpoints, &["status"])).await;
+    let status = output(&mut quorate(&endpoints, &["status", flag])).await;
     assert!(String::from_utf8_lossy(&status.stderr).contains("another cluster"), "{status:?}");
-    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", "--command-timeout=2s"]));
+    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", flag, "--command-timeout=2s"]));
     shell.write_line("member list").await;
     let used = usize::from(shell.lines(1).await[0].contains(&endpoints[1]));
     clusters[used].members[0].kill();
