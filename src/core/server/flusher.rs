@@ -61,7 +61,7 @@ const RECORDS_PER_PLAN: usize = 500_000;
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
 /// One step packs at most this part of the data.
 const PACK_STEP_PART: u64 = 64;
-/// Free disk space below which nothing is packed. A step may move one large value.
+/// Free disk space below which nothing is packed.
 const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
 /// They grow with the writes, so that the sweep keeps up.

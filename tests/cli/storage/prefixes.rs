@@ -77,3 +77,15 @@ async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
     assert_eq!(quota["keys"], kvs.len());
     assert_eq!(quota["bytes"], kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>());
 }
+
+/// Regression: long keys were counted last, after their path was dropped as too small.
+#[tokio::test]
+async fn du_counts_long_and_short_keys_of_one_among_many_paths() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    txn(&mut clients, [put_op("/0/k", ""), put_op(format!("/0/{}", "k".repeat(597)), "")]).await.unwrap();
+    for batch in 1..=100 {
+        txn(&mut clients, (0..100).map(|at| put_op(format!("/{batch}-{at}/k"), "v"))).await.unwrap();
+    }
+    assert_eq!(run(&cluster, "du -o csv").await.unwrap().lines().nth(1), Some("/0/,2,604,2,604"));
+}

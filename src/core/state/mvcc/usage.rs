@@ -51,9 +51,13 @@ pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
 /// If the disk cannot be read.
 pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<Usage> {
     let _pin = view.state().long.pin();
-    let mut counter = Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: Usage::default() };
+    let mut counter =
+        Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: Usage::default(), last_long_key: Bytes::new() };
     let is_inside = |key: &[u8]| end.map_or_else(|| key.starts_with(prefix), |end| key < end);
     let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
+    let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);
+    let mut long =
+        long.map(|entry| (entry.key().clone(), *entry.value())).take_while(|(long, _)| is_inside(&long.key)).peekable();
     table::escape(start, &mut from);
     for row in view.disk()?.scan(Table::Index, &from[..from.len().min(table::BACKEND_KEY_BYTES_MAX)])? {
         let (at, value) = row?;
@@ -64,19 +68,15 @@ pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, 
         if !is_inside(key) {
             break;
         }
+        while let Some((long, version)) = long.next_if(|(long, _)| *long.key < *key) {
+            counter.count_long(long, version)?;
+        }
         if revision <= view.upper() {
             let is_newest = replace(&mut previous, escaped) != escaped;
             counter.count(key, is_newest, revision, version)?;
         }
     }
-    let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);
-    let mut previous = Bytes::new();
-    for entry in long.take_while(|entry| is_inside(&entry.key().key)) {
-        let IndexKey { key, revision } = entry.key();
-        if *revision <= view.upper() {
-            counter.count(key, replace(&mut previous, key.clone()) != *key, *revision, *entry.value())?;
-        }
-    }
+    long.try_for_each(|(key, version)| counter.count_long(key, version))?;
     counter.end_run(end.unwrap_or_default());
     Ok(counter.usage)
 }
@@ -111,6 +111,7 @@ struct Counter<'a> {
     run: PrefixUsage,
     start: &'a [u8],
     usage: Usage,
+    last_long_key: Bytes,
 }
 
 impl Counter<'_> {
@@ -137,6 +138,14 @@ impl Counter<'_> {
             self.run.bytes += bytes;
         }
         Ok(())
+    }
+
+    fn count_long(&mut self, IndexKey { key, revision }: IndexKey, version: Version) -> Result<()> {
+        if revision > self.view.upper() {
+            return Ok(());
+        }
+        let is_newest = replace(&mut self.last_long_key, key.clone()) != key;
+        self.count(&key, is_newest, revision, version)
     }
 
     fn end_run(&mut self, next_key: &[u8]) {

@@ -10,6 +10,7 @@
 //! cost is proportional to the number of deleted records.
 
 use super::{DurableRead, Lmdb, LmdbBatch, LmdbRead, Result, Table, fault, pages, rows::CHECKSUM_BYTES};
+use crate::core::storage::disk_space::DiskSpace;
 
 const DELETED_PART: usize = 10;
 const SAVED_PART: usize = 6;
@@ -55,8 +56,7 @@ impl Packing {
                 return Ok(true);
             }
         }
-        move_records(lmdb, bytes_max)?;
-        Ok(true)
+        move_records(lmdb, bytes_max)
     }
 }
 
@@ -85,20 +85,25 @@ impl Measurement {
     }
 }
 
-fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<()> {
+/// Returns `false` if the disk has no space for the next record.
+fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
+    let free = DiskSpace::of(lmdb.env.path()).map_or(u64::MAX, |disk| disk.free);
     lmdb.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(lmdb)?;
         let (mut batch, mut bytes) = (LmdbBatch::new(txn, &lmdb.file)?, 0);
         for row in disk.scan_tree(Table::Record, batch.records.back, &[])? {
             let (key, value) = row?;
+            if value.len() as u64 > free / 2 {
+                return Ok(false);
+            }
             batch.move_record(key, value)?;
             bytes += key.len() + value.len();
             if bytes > bytes_max {
                 break;
             }
         }
-        Ok(())
+        Ok(true)
     })
 }
 
