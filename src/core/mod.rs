@@ -22,11 +22,11 @@
 //! `security`. `ARCHITECTURE.md` follows a request through the layers.
 
 pub mod background;
+pub mod listener;
 pub mod offline;
 pub mod security;
 pub mod state;
 pub mod storage;
-pub mod transport;
 
 pub mod api;
 pub mod clock;

@@ -8,7 +8,7 @@ use crate::{
         error::{CliError, Kind},
         snapshot::failure,
     },
-    core::offline::snapshot::{self, SnapshotContents},
+    core::offline::backup::{self, SnapshotContents},
 };
 use bytes::Bytes;
 use prost::Message;
@@ -25,7 +25,7 @@ pub struct SnapshotKeys {
 impl SnapshotKeys {
     /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
     pub fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
-        snapshot::status(path).map_err(failure)?;
+        backup::status(path).map_err(failure)?;
         let mut keys = Self {
             index: BTreeMap::new(),
             values: tempfile::tempfile().map_err(CliError::of_file(&std::env::temp_dir()))?,

@@ -9,8 +9,8 @@ use crate::{
         snapshot::{NewMember, failure, one_path, save},
     },
     core::offline::{
+        backup::{Export, export},
         recovery::DataPaths,
-        snapshot::{Export, export},
     },
 };
 

@@ -8,7 +8,7 @@ use crate::{
         output::Output,
         snapshot::{one_path, restore::Target},
     },
-    core::offline::{recovery::DataPaths, snapshot::Source},
+    core::offline::{backup::Source, recovery::DataPaths},
 };
 
 /// Make the data directory of a new cluster's member from that of an etcd member, or from a snapshot

@@ -4,7 +4,7 @@
 use super::Health;
 use crate::{
     cmd::gotext::human_bytes,
-    core::offline::snapshot::{FileHash, FileStatus},
+    core::offline::backup::{FileHash, FileStatus},
 };
 use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};
 

@@ -8,7 +8,7 @@ use crate::{
         error::CliError,
         output::{Output, Reply},
     },
-    core::offline::snapshot,
+    core::offline::backup,
 };
 
 /// Print the hash of the history in a snapshot, which `endpoint hashkv` prints for a server
@@ -26,7 +26,7 @@ pub struct Args {
 
 impl Args {
     pub fn run(self, output: &Output) -> Result<(), CliError> {
-        let hash = snapshot::hash_kv(&one_path("snapshot hashkv", &self.args)?, self.rev).map_err(failure)?;
+        let hash = backup::hash_kv(&one_path("snapshot hashkv", &self.args)?, self.rev).map_err(failure)?;
         output.print(Reply::FileHash(&hash))
     }
 }

@@ -10,8 +10,8 @@ use crate::{
         output::{Cell, Output, row},
     },
     core::offline::{
+        backup::{Restore, Source, restore},
         recovery::DataPaths,
-        snapshot::{Restore, Source, restore},
     },
 };
 

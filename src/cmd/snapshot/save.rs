@@ -14,7 +14,7 @@ use crate::{
         keys::progress::until_signal,
         output, rpc_error,
     },
-    core::offline::snapshot::{IncomingSnapshot, SnapshotError},
+    core::offline::backup::{IncomingSnapshot, SnapshotError},
 };
 
 /// Save a snapshot of one member to a file

@@ -8,7 +8,7 @@ use crate::{
         error::CliError,
         output::{Output, Reply},
     },
-    core::offline::snapshot,
+    core::offline::backup,
 };
 
 /// Print the hash, the revision, the number of keys and the size of a snapshot
@@ -22,7 +22,7 @@ pub struct Args {
 
 impl Args {
     pub fn run(self, output: &Output) -> Result<(), CliError> {
-        let status = snapshot::status(&one_path("snapshot status", &self.args)?).map_err(failure)?;
+        let status = backup::status(&one_path("snapshot status", &self.args)?).map_err(failure)?;
         output.print(Reply::FileStatus(&status))
     }
 }

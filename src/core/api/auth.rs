@@ -19,7 +19,7 @@ use quorate_proto::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{
+use super::grpc::{
     audited,
     credentials::RequestCredentials,
     error::unexpected_reply,

@@ -13,7 +13,7 @@ use quorate_proto::{
 };
 use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
 
-use super::{audited, credentials::RequestCredentials, error::ApiError, header, metadata::accept_request};
+use super::grpc::{audited, credentials::RequestCredentials, error::ApiError, header, metadata::accept_request};
 use crate::core::{
     peer::LeaderLink,
     security::audit::Change,

@@ -19,14 +19,14 @@ use tokio::sync::mpsc;
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{
+use super::grpc::{
     audited,
     blocking::run_blocking,
     credentials::RequestCredentials,
     error::{ApiError, unexpected_reply},
     header,
     metadata::{accept_request, check_metadata},
-    quota::{LEASE_COST_BYTES, check_space},
+    space_quota::{LEASE_COST_BYTES, check_space},
 };
 use crate::core::{
     limits,

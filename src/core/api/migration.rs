@@ -3,7 +3,7 @@
 use quorate_proto::migration::{State, StatusRequest, Step, migration_server, step::Action};
 use tonic::{Request, Response, Status};
 
-use super::{audited, error::unexpected_reply, metadata::accept_request, quota};
+use super::grpc::{audited, error::unexpected_reply, metadata::accept_request, space_quota};
 use crate::core::{
     server::ServerHandle,
     state::{
@@ -47,7 +47,7 @@ impl migration_server::Migration for MigrationService {
                 }
                 Some(Action::Records(added)) => {
                     let cost = added.records.iter().map(|record| record.value.len()).sum();
-                    quota::check_space(&self.server, cost).await?;
+                    space_quota::check_space(&self.server, cost).await?;
                 }
                 _ => {}
             }

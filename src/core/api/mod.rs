@@ -22,45 +22,20 @@
 //! API as JSON. [`v2`] serves the keys as files and directories.
 //!
 //! [`health_facts`] provides the data for the HTTP health checks and metrics in
-//! [`transport::http`](super::transport::http).
+//! [`super::listener::http`].
 
-pub mod audited;
 pub mod auth;
-mod blocking;
 pub mod cluster;
 pub mod coordination;
-pub mod credentials;
-mod downgrade;
-mod duplicate_keys;
-pub mod encoding;
-pub mod error;
-pub mod gateway;
-pub mod header;
+pub mod grpc;
 pub mod health_check;
-pub mod health_facts;
-pub mod http_router;
+pub mod http;
+pub mod json_gateway;
 pub mod kv;
-pub mod leader_loss;
 pub mod lease;
-pub mod log_level;
 pub mod maintenance;
-pub mod metadata;
 pub mod migration;
-pub mod quota;
-pub mod range;
-mod range_parts;
-mod range_stream;
-pub mod raw_codec;
 pub mod reflection;
-pub mod router;
-mod snapshot;
 pub mod storage;
-mod unary;
 pub mod v2;
-pub mod validate;
 pub mod watch;
-pub mod watch_access;
-pub mod watch_message;
-
-#[cfg(test)]
-mod watch_tests;

@@ -12,7 +12,7 @@ use quorate_proto::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{
+use super::grpc::{
     audited,
     blocking::run_blocking,
     credentials::RequestCredentials,

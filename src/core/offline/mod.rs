@@ -6,8 +6,8 @@
 //! - [`new_cluster`] has what both need to create a cluster
 //! - [`scratch_store`] is the storage engine alone, for benchmarks
 
+pub mod backup;
 pub mod defragment;
 pub mod new_cluster;
 pub mod recovery;
 pub mod scratch_store;
-pub mod snapshot;

@@ -17,11 +17,11 @@ use super::{
     ApplyLoop, ApplyProgress, ApplyTask, BackendFiles, CompactHashes, FlushSignal, Flusher, HashJobs, Identity, LeaseClock,
     OnRemoved, PeerHandler, PendingRequests, ReceivedSnapshots, RemovalConfirmations, RequestLimits, ResponseBudget,
     ServerHandle, ServerParts, StoreHistory, SweepProgress, WriteAdmission,
-    directory_conflicts::DirectoryConflicts,
+    consensus::node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
     first_proposal_id,
+    members::directory_conflicts::DirectoryConflicts,
     metrics::Metrics,
-    node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
-    watch_loop::{WatchHandle, WatchLoop},
+    watch::watch_loop::{WatchHandle, WatchLoop},
 };
 use crate::core::{
     clock::Clock,

@@ -139,13 +139,14 @@ pub(super) mod tests {
     use super::{
         super::{
             ApplyProgress, CompactHashes, FlushSignal, Identity, LeaseClock, PendingRequests, RequestLimits, ResponseBudget,
-            ServerParts, SweepProgress, metrics::Metrics, node_handle::NodeHandle,
+            ServerParts, SweepProgress, metrics::Metrics,
         },
         *,
     };
     use crate::core::{
         clock::Clock,
         peer::NoPeers,
+        server::consensus::node_handle::NodeHandle,
         state::apply::{LeaseExpiry, SharedState},
         storage::backend::{Backend, MemoryStore},
     };

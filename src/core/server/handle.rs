@@ -14,11 +14,12 @@ use std::{
 use super::{
     Activity, ApplyProgress, CompactHashes, FlushSignal, LeaseClock, PendingRequests, ReadShare, ReadTurn, Reservation,
     ResponseBudget, Stage, SweepProgress, Unavailable, WriteAdmission, WriteQueue,
+    admission::{write_admission::WritePermit, write_cost::cost_of},
+    consensus::{
+        node_handle::{NodeHandle, ReadError},
+        pending_requests::Delivery,
+    },
     metrics::Metrics,
-    node_handle::{NodeHandle, ReadError},
-    pending_requests::Delivery,
-    write_admission::WritePermit,
-    write_cost::cost_of,
 };
 use crate::core::{
     clock::Clock,

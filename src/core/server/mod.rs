@@ -30,80 +30,56 @@
 //! A request starts at [`ServerHandle`]. [`Assembly`] connects all parts, for the server and for
 //! the simulator.
 
+pub mod admission;
+pub mod apply;
+pub mod consensus;
+pub mod disk;
 pub mod leases;
 pub mod login;
+pub mod members;
 mod stop;
+pub mod watch;
 
-mod activity;
-mod apply_loop;
-mod apply_progress;
 mod assembly;
-mod auto_compaction;
 mod background_jobs;
-mod compact_hashes;
 pub mod corruption;
-mod defragmentation;
-mod directory_conflicts;
-mod flusher;
 mod handle;
-mod mailbox;
-mod measured_log;
-mod member_changes;
 pub mod metrics;
-pub mod node_handle;
-pub mod node_loop;
-#[cfg(test)]
-mod node_loop_tests;
-mod peers;
-mod pending_requests;
-mod pinned_records;
-mod publishing;
-mod removal;
-mod request_stages;
-mod response_budget;
-mod snapshots;
-mod space;
 #[cfg(test)]
 mod state_tests;
-mod sweep_progress;
-mod watch_history;
-pub mod watch_loop;
-mod watch_queue;
-mod write_admission;
-mod write_cost;
 
 use crate::core::raft::{AppliedState, Committed, Configuration};
 
 pub use super::clock::{now, unix_millis};
 
-pub use self::auto_compaction::run_auto_compaction;
+pub use self::admission::response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget};
 pub use self::background_jobs::run_background_jobs;
 #[cfg(test)]
 pub use self::background_jobs::tests::isolated_server;
+pub use self::consensus::pending_requests::{PendingRequests, first_proposal_id};
+pub use self::disk::auto_compaction::run_auto_compaction;
+pub use self::disk::snapshots::{BackendFiles, BackendSnapshotSource, ReceivedSnapshots};
 pub use self::leases::expiry::{LeaseClock, Renewal};
-pub use self::pending_requests::{PendingRequests, first_proposal_id};
-pub use self::removal::RemovalConfirmations;
-pub use self::response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget};
-pub use self::snapshots::{BackendFiles, BackendSnapshotSource, ReceivedSnapshots};
-pub use self::watch_history::StoreHistory;
-pub use activity::Activity;
-pub use apply_loop::ApplyLoop;
-pub use apply_progress::ApplyProgress;
+pub use self::members::removal::RemovalConfirmations;
+pub use self::watch::history::StoreHistory;
+pub use admission::pinned_records::PinnedRecords;
+pub use admission::write_admission::{WAIT_MAX, WriteAdmission, WriteQueue};
+pub use apply::apply_loop::ApplyLoop;
+pub use apply::apply_progress::ApplyProgress;
 pub use assembly::{Assembly, AssemblyError, Parts, peers_of};
-pub use compact_hashes::{CompactHashes, HashJobs};
-pub use defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation, NewStateFile};
-pub use flusher::{FlushSignal, Flusher, Flushing, OnDisk, Wake};
+pub use consensus::measured_log::MeasuredLog;
+pub use consensus::peer_handler::PeerHandler;
+pub use corruption::compact_hashes::{CompactHashes, HashJobs};
+pub use disk::defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation, NewStateFile};
+pub use disk::flusher::{FlushSignal, Flusher, Flushing, OnDisk, Wake};
+pub use disk::space::{Space, run_nospace_recovery, run_space_warnings};
+pub use disk::sweep_progress::SweepProgress;
 pub use handle::{Identity, RequestLimits, ServerHandle, ServerParts};
-pub use measured_log::MeasuredLog;
-pub use member_changes::ChangeError;
-pub use peers::PeerHandler;
-pub use pinned_records::PinnedRecords;
-pub use publishing::{agree_on_origin, publish};
-pub use request_stages::{Stage, Stages};
-pub use space::{Space, run_nospace_recovery, run_space_warnings};
+pub use members::changes::ChangeError;
+pub use members::publishing::{agree_on_origin, publish};
+pub use metrics::activity::Activity;
+pub use metrics::request_stages::{Stage, Stages};
 pub use stop::Stop;
-pub use sweep_progress::SweepProgress;
-pub use write_admission::{WAIT_MAX, WriteAdmission, WriteQueue};
 
 /// A task for the apply thread. The node loop sends them in order.
 #[derive(Debug)]

@@ -17,11 +17,12 @@ use super::{
 use crate::core::{
     api::{
         auth::AuthService,
-        credentials::RequestCredentials,
-        error::{ApiError, PREFIX_QUOTA_EXCEEDED},
-        kv,
+        grpc::{
+            credentials::RequestCredentials,
+            error::{ApiError, PREFIX_QUOTA_EXCEEDED},
+        },
+        kv::{self, range::range},
         lease::LeaseService,
-        range::range,
     },
     server::ServerHandle,
 };

@@ -7,7 +7,10 @@ use quorate_proto::etcdserverpb::{
 use tonic::{Code, Request, Status};
 
 use crate::core::{
-    api::{cluster::ClusterService, credentials::RequestCredentials, error::ApiError},
+    api::{
+        cluster::ClusterService,
+        grpc::{credentials::RequestCredentials, error::ApiError},
+    },
     server::ServerHandle,
 };
 

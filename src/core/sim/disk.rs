@@ -22,7 +22,7 @@ use crate::core::{
     raft::{LogEntry, LogFault, LogState, LogStore, LogWrite, memory_log::MemoryLog},
     server::{
         BackendFiles,
-        node_loop::{GroupWriter, Persisted, StartWriter},
+        consensus::node_loop::{GroupWriter, Persisted, StartWriter},
     },
     storage::backend::{BackendError, Batch, Durable, DurableRead, MemoryStore, Result, Sizes},
 };

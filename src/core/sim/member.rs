@@ -32,9 +32,10 @@ use crate::core::{
     raft::{LogStore, NodeOptions, bootstrap},
     security::users::Authenticator,
     server::{
-        Assembly, Flushing, Identity, OnDisk, Parts, RequestLimits, ServerHandle, Wake, first_proposal_id,
+        Assembly, Flushing, Identity, OnDisk, Parts, RequestLimits, ServerHandle, Wake,
+        consensus::node_loop::{LoopOptions, Turn},
+        first_proposal_id,
         metrics::Metrics,
-        node_loop::{LoopOptions, Turn},
         peers_of, publish, run_background_jobs,
     },
     state::{

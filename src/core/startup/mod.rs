@@ -45,8 +45,12 @@ use self::{
     tls_files::MemberTls,
 };
 use crate::core::{
-    api::log_level::SetLogLevel,
+    api::http::log_level::SetLogLevel,
     config::{BootstrapError, ServerConfig},
+    listener::{
+        call_metrics,
+        traces::{Traces, TracesError},
+    },
     offline::recovery::RecoveryError,
     peer::{Outbox, Transport},
     raft::LogFault,
@@ -55,10 +59,6 @@ use crate::core::{
     storage::{
         backend::BackendError,
         data_dir::{DataDirError, notes},
-    },
-    transport::{
-        call_metrics,
-        traces::{Traces, TracesError},
     },
 };
 
@@ -74,7 +74,7 @@ pub struct Hooks {
 pub enum ServeError {
     /// An address cannot be bound.
     #[error(transparent)]
-    Listen(#[from] crate::core::transport::listener::ListenError),
+    Listen(#[from] crate::core::listener::accept::ListenError),
     /// A TLS file cannot be read or used.
     #[error(transparent)]
     Tls(#[from] TlsError),

@@ -20,31 +20,33 @@ use crate::core::{
         auth::AuthService,
         cluster::ClusterService,
         coordination::{ElectionService, LocalClient, LockService},
-        gateway::Gateway,
+        grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
         health_check::HealthCheck,
-        health_facts::ServerHealth,
-        http_router::HttpRouter,
+        http::{
+            health_facts::ServerHealth,
+            log_level::{LogLevelService, SetLogLevel},
+            router::HttpRouter,
+        },
+        json_gateway::Gateway,
         kv::KvService,
-        leader_loss::LeaderLoss,
         lease::LeaseService,
-        log_level::{LogLevelService, SetLogLevel},
         maintenance::MaintenanceService,
         migration::MigrationService,
         reflection::ReflectionService,
-        router::GrpcRouter,
         storage::StorageService,
         v2::KeysApi,
         watch::{WatchOptions, WatchService},
     },
     config::{ListenUrl, ServerConfig},
-    limits, peer,
-    server::{Stop, metrics::Metrics},
-    transport::{
+    limits,
+    listener::{
+        accept::{self, ConnectionLimits, Listener, Serves},
         http::HttpService,
-        listener::{self, ConnectionLimits, Listener, Serves},
         origins::AllowedOrigins,
         traces::Traces,
     },
+    peer,
+    server::{Stop, metrics::Metrics},
 };
 
 /// Addresses that are bound but not served yet.
@@ -138,7 +140,7 @@ impl BoundPorts {
         };
         let serve = |listener, serves, http: &HttpRouter| {
             let (grpc, http, metrics) = (grpc.clone(), http.clone(), Arc::clone(metrics));
-            listener::serve(listener, serves, grpc, http, metrics, connections.clone(), stop.clone())
+            accept::serve(listener, serves, grpc, http, metrics, connections.clone(), stop.clone())
         };
         for listener in self.metrics {
             serving.clients.spawn_on(serve(listener, Serves::Http, &http), clients.handle());

@@ -33,12 +33,12 @@ use crate::core::{
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
         RequestLimits, ServerHandle, Stop,
+        consensus::node_loop::{LoopOptions, group_writer},
         corruption::spawn_scrubber,
         first_proposal_id,
         metrics::Metrics,
-        node_loop::{LoopOptions, group_writer},
         peers_of, unix_millis,
-        watch_loop::WatchHandle,
+        watch::watch_loop::WatchHandle,
     },
     storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes},
 };

@@ -31,7 +31,7 @@ use crate::{
         error::{CliError, Kind, note},
         snapshot::failure,
     },
-    core::offline::snapshot::FileHash,
+    core::offline::backup::FileHash,
 };
 
 /// How long to wait for changes of the source before the snapshot is checked again.

@@ -23,7 +23,7 @@ use crate::{
         error::{CliError, Kind, note},
         snapshot::failure,
     },
-    core::offline::snapshot::{SnapshotContents, position},
+    core::offline::backup::{SnapshotContents, position},
 };
 
 /// Revisions from which a snapshot is faster than a watch, once per command. etcd sends about 5,000 revisions per

@@ -26,7 +26,7 @@ use crate::{
         error::{CliError, Kind, note},
         rpc_error,
     },
-    core::offline::snapshot::record,
+    core::offline::backup::record,
 };
 
 /// Why a watch has ended. Another one may succeed.

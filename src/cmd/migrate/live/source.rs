@@ -25,7 +25,7 @@ use crate::{
         rpc_error,
         snapshot::save,
     },
-    core::offline::snapshot::SnapshotContents,
+    core::offline::backup::SnapshotContents,
 };
 
 /// Requests for leases at a time.

@@ -13,7 +13,7 @@ use crate::{
         client::{Client, Retry, RpcError},
         error::{CliError, Kind},
     },
-    core::offline::snapshot::position,
+    core::offline::backup::position,
 };
 
 /// Bytes of records in one step.

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::core::{
     key_range::KeyRange,
-    offline::snapshot::SnapshotContents,
+    offline::backup::SnapshotContents,
     raft::{Committed, EntryKind},
     revision::Revision,
     state::{

@@ -6,7 +6,7 @@
 use super::{Json, encode, plain};
 use crate::{
     cmd::{error::CliError, output},
-    core::{message_json::JsonMessage, offline::snapshot},
+    core::{message_json::JsonMessage, offline::backup},
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_proto::etcdserverpb::{self as pb, response_op::Response};
@@ -231,8 +231,8 @@ pub struct FileStatus<'r> {
 }
 
 impl<'r> FileStatus<'r> {
-    pub fn of(status: &'r snapshot::FileStatus) -> Self {
-        let snapshot::FileStatus { hash, revision, keys, bytes, version } = status;
+    pub fn of(status: &'r backup::FileStatus) -> Self {
+        let backup::FileStatus { hash, revision, keys, bytes, version } = status;
         Self { hash: *hash, revision: *revision, keys: *keys, bytes: *bytes, version }
     }
 }
@@ -247,7 +247,7 @@ pub struct FileHash {
 }
 
 impl FileHash {
-    pub fn of(found: &snapshot::FileHash) -> Self {
+    pub fn of(found: &backup::FileHash) -> Self {
         Self { hash: found.hash, hash_revision: found.revision, compact_revision: found.compact_revision }
     }
 }

@@ -13,21 +13,21 @@ use quorate_proto::{
 use tonic::{Request, Status};
 
 use super::{
-    super::{
-        credentials::RequestCredentials,
-        encoding::{RangeResponse, Response},
-        kv,
-        lease::LeaseService,
-        metadata::check_metadata,
-        range::range,
-        watch_access::WatchAccess,
-    },
+    super::{kv, lease::LeaseService},
     refusal::relayed,
 };
 use crate::core::{
+    api::{
+        grpc::{credentials::RequestCredentials, metadata::check_metadata},
+        kv::{
+            encoding::{RangeResponse, Response},
+            range::range,
+        },
+        watch::access::WatchAccess,
+    },
     server::{
         ServerHandle,
-        watch_loop::{WatchHandle, WatchRequests, WatchResponses},
+        watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
     },
     state::mvcc::KvList,
     watch::{Events, Filters, Notice, WatchSpec},
@@ -172,7 +172,7 @@ impl CallerClient {
 
     /// The response header at a revision.
     fn header(&self, revision: i64) -> ResponseHeader {
-        super::super::header::at(self.server(), revision).unwrap_or_default()
+        crate::core::api::grpc::header::at(self.server(), revision).unwrap_or_default()
     }
 }
 

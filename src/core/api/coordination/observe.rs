@@ -11,12 +11,11 @@ use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Code, Status};
 
 use super::{
-    super::error::ApiError,
     local_client::{CallerClient, WatchEnd},
     queue_entry::Queue,
     refusal::Refusal,
 };
-use crate::core::watch::Filters;
+use crate::core::{api::grpc::error::ApiError, watch::Filters};
 
 /// Leaders that may wait for a slow client. It delays only its own stream.
 const LEADERS_AHEAD: usize = 1;

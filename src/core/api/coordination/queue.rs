@@ -8,12 +8,11 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{
-    super::error::ApiError,
     local_client::{CallerClient, TxnResult, WatchEnd},
     queue_entry::{Queue, QueueEntry, get, resign},
     refusal::Refusal,
 };
-use crate::core::watch::Filters;
+use crate::core::{api::grpc::error::ApiError, watch::Filters};
 
 /// The caller's key in a queue.
 pub struct Joined {

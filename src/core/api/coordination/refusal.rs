@@ -53,7 +53,8 @@ pub fn relayed(status: &Status) -> Status {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::super::error::ApiError, *};
+    use super::*;
+    use crate::core::api::grpc::error::ApiError;
 
     #[test]
     fn refusals_of_the_store_lose_their_code_and_faults_keep_it() {

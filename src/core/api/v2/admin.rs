@@ -16,7 +16,8 @@ use super::{
     response, roles, users,
 };
 use crate::core::{
-    api::{audited, credentials::RequestCredentials, error::ApiError},
+    api::grpc::{audited, credentials::RequestCredentials, error::ApiError},
+    listener::http::{JSON, complete},
     security::audit::Change,
     server::ServerHandle,
     state::{
@@ -25,7 +26,6 @@ use crate::core::{
         refusal::{AuthRefusal, Refusal},
         tree::{Action, TreeWrite},
     },
-    transport::http::{JSON, complete},
 };
 
 /// Bytes of a body. This also limits the commands of a request. A larger body is refused.

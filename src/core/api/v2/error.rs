@@ -8,13 +8,13 @@ use tonic::Status;
 
 use super::response::{self, INDEX};
 use crate::core::{
-    api::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
+    api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
+    listener::http::Body,
     server::Unavailable,
     state::{
         refusal::{AuthRefusal, Refusal},
         tree::{Problem, TreeRefusal},
     },
-    transport::http::Body,
 };
 
 /// The errors of the v3 API that mean wrong or missing credentials.

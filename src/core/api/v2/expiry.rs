@@ -17,7 +17,7 @@ use prost::Message;
 
 use super::{read_current, stats::Stats};
 use crate::core::{
-    api::blocking::run_blocking,
+    api::grpc::blocking::run_blocking,
     key_range::KeyRange,
     revision::Revision,
     server::ServerHandle,

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 use super::read_current;
 use crate::core::{
-    api::blocking::run_blocking,
+    api::grpc::blocking::run_blocking,
     revision::Revision,
     server::ServerHandle,
     state::{

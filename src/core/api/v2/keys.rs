@@ -12,12 +12,12 @@ use super::{
     read_current, response, wait,
 };
 use crate::core::{
-    api::{
+    api::grpc::{
         audited,
         blocking::run_blocking,
         credentials::RequestCredentials,
         error::{ApiError, unexpected_reply},
-        quota::{PUT_COST_BYTES, check_space},
+        space_quota::{PUT_COST_BYTES, check_space},
     },
     server::{ReadShare, ServerHandle},
     state::{

@@ -9,7 +9,7 @@ use http::{header::AUTHORIZATION, request::Parts};
 
 use super::error::{Error, Invalid};
 use crate::core::{
-    api::{audited, credentials::RequestCredentials},
+    api::grpc::{audited, credentials::RequestCredentials},
     security::audit::Change,
     server::{ServerHandle, login::Login},
     state::auth::{Author, GUEST},

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::{Answer, Call, error::Error, request::content_type, response};
 use crate::core::{
+    listener::http::{Body, JSON, complete},
     server::ServerHandle,
     state::membership::Member,
-    transport::http::{Body, JSON, complete},
 };
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.

@@ -36,16 +36,16 @@ use bytes::Bytes;
 use http::{HeaderValue, Request, Response, StatusCode, header::ALLOW, request::Parts};
 
 use self::{admin::Admin, error::Error, feed::Feed, stats::Stats};
-use super::{credentials::RequestCredentials, error::read_fault};
+use super::grpc::{credentials::RequestCredentials, error::read_fault};
 use crate::core::{
+    listener::{
+        accept::BoxError,
+        http::{Body, failure},
+        unfinished_requests::UnfinishedRequests,
+    },
     server::{ServerHandle, Stop},
     state::{mvcc::View, refusal::Refusal},
     storage::backend::BackendError,
-    transport::{
-        http::{Body, failure},
-        listener::BoxError,
-        unfinished_requests::UnfinishedRequests,
-    },
 };
 
 /// Attempts of a request while users or roles change. After the last one it is refused.

@@ -11,9 +11,9 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use crate::core::{
+    listener::http::{Body, JSON, complete, failure},
     server::ServerHandle,
     state::tree::{Event, Node, path},
-    transport::http::{Body, JSON, complete, failure},
 };
 
 /// The header with the index of the store.

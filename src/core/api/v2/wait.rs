@@ -14,13 +14,13 @@ use http_body_util::{BodyExt, StreamBody};
 
 use super::{Answer, Call, KeysApi, error::Error, feed::Subscription, parameters::Parameters, response};
 use crate::core::{
-    api::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault},
+    api::grpc::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault},
+    listener::http::Body,
     server::{ServerHandle, Stop},
     state::{
         auth::Author,
         tree::{EventFilter, Scope},
     },
-    transport::http::Body,
 };
 
 /// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd.

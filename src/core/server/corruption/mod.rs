@@ -9,6 +9,7 @@
 //! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs` continues
 //! from there.
 
+pub mod compact_hashes;
 mod comparison;
 mod hashes;
 mod initial_check;

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
     use crate::core::{
         clock::Clock,
-        server::{background_jobs::tests::isolated_server, mailbox::Inbox},
+        server::{background_jobs::tests::isolated_server, consensus::mailbox::Inbox},
         state::apply::Proposal,
         storage::backend::Generation,
     };

@@ -3,10 +3,12 @@
 //! One table defines the fields and registers them. An update is one relaxed atomic operation.
 //! Labelled metrics that are updated often are looked up once: see [`GrpcMetrics`].
 
+pub mod activity;
 mod applied;
 mod grpc;
 mod peers;
 mod process;
+pub mod request_stages;
 mod requests;
 mod snapshots;
 

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use super::super::sweep_progress::{Slice, SweepProgress};
 use crate::core::{
     raft::Committed,
+    server::disk::sweep_progress::{Slice, SweepProgress},
     sim::verify::model::Model,
     state::{
         apply::{Applied, Applier, ClosedGeneration, Reads, SharedState, read_applied},

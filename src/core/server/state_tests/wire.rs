@@ -7,7 +7,7 @@ use quorate_proto::{
 };
 
 use crate::core::{
-    api::{encoding as stored, error::ApiError},
+    api::{grpc::error::ApiError, kv::encoding as stored},
     sim::verify::history::{Answer, Call},
     state::{
         apply::{Command, OpReply, RangeReply, Reply},

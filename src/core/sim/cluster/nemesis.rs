@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use super::{Cluster, Event, Phase, repairs::PendingRepair};
 use crate::core::{
-    server::{Wake, node_handle::NodeStatus},
+    server::{Wake, consensus::node_handle::NodeStatus},
     sim::{
         faults::Kind,
         network::Nanos,

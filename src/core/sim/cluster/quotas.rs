@@ -4,7 +4,7 @@ use quorate_proto::storage::Quota;
 
 use super::Cluster;
 use crate::core::{
-    api::error::PREFIX_QUOTA_EXCEEDED,
+    api::grpc::error::PREFIX_QUOTA_EXCEEDED,
     server::ServerHandle,
     sim::verify::history::Outcome,
     state::{apply::Command, mvcc::View, quota::QuotaChange},

@@ -25,8 +25,11 @@ use super::{
     Cluster, Event, Phase,
 };
 use crate::core::{
-    api::{header::HeaderFacts, raw_codec::RawMessage, watch::spec, watch_message::WatchMessage},
-    server::watch_loop::{WatchRequests, WatchResponses},
+    api::{
+        grpc::{header::HeaderFacts, raw_codec::RawMessage},
+        watch::{message::WatchMessage, spec},
+    },
+    server::watch::watch_loop::{WatchRequests, WatchResponses},
 };
 
 /// Size above which responses are sent in fragments, if the watch allows it.

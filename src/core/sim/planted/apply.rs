@@ -9,7 +9,7 @@ use super::{
 use crate::core::{
     raft::{Committed, EntryKind},
     revision::Revision,
-    server::{ApplyTask, Assembly, Progress, StoreHistory, watch_loop::WatchHandle},
+    server::{ApplyTask, Assembly, Progress, StoreHistory, watch::watch_loop::WatchHandle},
     state::{
         apply::{Command, Effect, Fault, Proposal},
         auth::Author,

@@ -20,7 +20,10 @@ use super::{
     users::{UserBugs, root_credentials},
 };
 use crate::core::{
-    api::{credentials::RequestCredentials, header, kv},
+    api::{
+        grpc::{credentials::RequestCredentials, header},
+        kv,
+    },
     server::ServerHandle,
     state::lease::Lease,
 };

@@ -15,7 +15,7 @@ use super::{
     Bug,
 };
 use crate::core::{
-    api::credentials::RequestCredentials,
+    api::grpc::credentials::RequestCredentials,
     security::{
         tls::PeerCertificate,
         users::{Authenticator, RandomNumbers, simulated_password},

@@ -6,7 +6,7 @@ use quorate_proto::{
 };
 
 use super::Bug;
-use crate::core::{api::header, server::ServerHandle};
+use crate::core::{api::grpc::header, server::ServerHandle};
 
 /// Changes the request for a watch before a member at revision `current` gets it.
 pub fn watch_request(bug: Option<Bug>, current: i64, mut request: WatchCreateRequest) -> WatchCreateRequest {

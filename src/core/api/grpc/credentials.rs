@@ -1,0 +1,171 @@
+//! Authentication and authorization of calls, for all services.
+//!
+//! A call keeps its credentials ([`RequestCredentials`]) until the point where etcd checks them, so that errors
+//! come in the same order as in etcd. While authentication is off, nothing is checked or copied.
+//!
+//! The listener adds what it knows about the client to the extensions of each request:
+//! [`ConnectionInfo`] and the verified certificate.
+
+use std::sync::Arc;
+
+use http::{Extensions, HeaderMap};
+use tonic::Status;
+
+use super::error::ApiError;
+use crate::core::{
+    listener::{connection_info::ConnectionInfo, connections::Usage},
+    security::{
+        tls::PeerCertificate,
+        users::{Caller, Source},
+    },
+    server::{ReadShare, ServerHandle, WriteQueue, login::Credentials},
+    state::{
+        auth::{AuthStore, Author},
+        refusal::AuthRefusal,
+    },
+};
+
+/// Metadata that marks calls of the JSON gateway. Their certificate is the gateway's, not the
+/// user's. Source: etcd.
+const GATEWAY_METADATA: &str = "grpcgateway-accept";
+
+/// The credentials of a call, and the connection that it came over.
+#[derive(Clone, Debug, Default)]
+pub struct RequestCredentials {
+    token: Option<String>,
+    connection: Option<Arc<ConnectionInfo>>,
+    /// Common name of the client's certificate, if one was required and verified. May be empty.
+    certificate_name: Option<Arc<str>>,
+    from_gateway: bool,
+    /// The user, if the HTTP keys API has identified it.
+    verified: Option<Arc<Author>>,
+}
+
+impl RequestCredentials {
+    /// The credentials of a unary call. Only the connection while authentication and the audit log
+    /// are off.
+    pub fn of(server: &ServerHandle, headers: &HeaderMap, extensions: &Extensions) -> Self {
+        if server.state().auth.is_enabled() || server.auth().audit().is_some() {
+            Self::of_stream(headers, extensions)
+        } else {
+            Self { connection: extensions.get::<Arc<ConnectionInfo>>().cloned(), ..Self::default() }
+        }
+    }
+
+    /// The credentials of a stream. They are always kept, since authentication may be turned on
+    /// before the stream ends.
+    pub fn of_stream(headers: &HeaderMap, extensions: &Extensions) -> Self {
+        let first = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+        let token = first("token").or_else(|| first("authorization"));
+        let certificate = extensions.get::<PeerCertificate>();
+        Self {
+            token: token.map(|token| token.strip_prefix("Bearer ").map(str::to_owned).unwrap_or(token)),
+            connection: extensions.get::<Arc<ConnectionInfo>>().cloned(),
+            certificate_name: certificate.map(|certificate| Arc::clone(&certificate.common_name)),
+            from_gateway: headers.contains_key(GATEWAY_METADATA),
+            verified: None,
+        }
+    }
+
+    /// Returns credentials that identify `author` without a further check.
+    pub fn verified_as(self, author: Author) -> Self {
+        Self { verified: Some(Arc::new(author)), ..self }
+    }
+
+    /// Identifies the user. The caller has no name if there are no credentials.
+    ///
+    /// # Errors
+    /// If the token is invalid.
+    pub async fn caller(&self, server: &ServerHandle) -> Result<Caller, Status> {
+        let credentials = Credentials {
+            token: self.token.as_deref(),
+            certificate_name: self.certificate_name.as_deref().filter(|_| !self.from_gateway),
+        };
+        let author = match &self.verified {
+            Some(author) => Author::clone(author),
+            None => server.identify(credentials).await?,
+        };
+        Ok(Caller { author, ..self.anonymous_caller(server) })
+    }
+
+    /// A caller without a user name. Has the client's address if there is an audit log.
+    pub fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
+        let address = server.auth().audit().and(self.connection.as_ref()).map(|connection| Arc::clone(&connection.address));
+        Caller { author: Author::default(), address }
+    }
+
+    /// What the client uses over its connection. `None` for calls inside this process.
+    pub fn usage(&self) -> Option<&Arc<Usage>> {
+        self.connection.as_ref().map(|connection| &connection.usage)
+    }
+
+    /// The client's address.
+    pub fn address(&self) -> &str {
+        self.connection.as_ref().map_or("local", |connection| &connection.address)
+    }
+
+    /// The connection's part of the long reads.
+    pub fn reads(&self) -> Option<&ReadShare> {
+        self.usage().map(|usage| usage.reads())
+    }
+
+    /// The bytes of responses that the client has not read on this connection.
+    pub fn unread_bytes(&self) -> usize {
+        self.usage().map_or(0, |usage| usage.unread_bytes())
+    }
+
+    /// The connection's writes that wait for capacity.
+    pub fn writes(&self) -> Option<&WriteQueue> {
+        self.usage().map(|usage| usage.writes())
+    }
+
+    /// The client's address as failed logins are counted.
+    pub fn source(&self) -> Source {
+        self.connection.as_ref().map_or_else(Source::default, |connection| connection.source)
+    }
+
+    /// Identifies the user and checks permissions with `check`.
+    ///
+    /// # Errors
+    /// If the token is invalid, or `check` refuses.
+    pub async fn authorize(
+        &self,
+        server: &ServerHandle,
+        check: impl FnOnce(&AuthStore, &Author) -> Result<(), AuthRefusal>,
+    ) -> Result<Caller, Status> {
+        if !server.state().auth.is_enabled() {
+            return self.caller(server).await;
+        }
+        let caller = self.caller(server).await?;
+        check(&server.state().auth.read(), &caller.author)?;
+        Ok(caller)
+    }
+
+    /// Identifies the user. Refuses calls without one while authentication is on.
+    ///
+    /// # Errors
+    /// Same as [`Self::authorize`].
+    pub async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
+        self.authorize(server, AuthStore::check_authenticated).await
+    }
+
+    /// Identifies the user, who must have the role root.
+    ///
+    /// # Errors
+    /// Same as [`Self::authorize`].
+    pub async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
+        self.authorize(server, AuthStore::check_root).await
+    }
+}
+
+/// Checks that users and roles have not changed since the caller's permissions were checked.
+///
+/// # Errors
+/// [`ApiError::AuthOldRevision`].
+pub fn check_auth_unchanged(server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
+    let author = &caller.author;
+    if author.revision != 0 && author.revision != server.state().auth.revision() {
+        return Err(ApiError::AuthOldRevision.into());
+    }
+    Ok(())
+}

@@ -1,0 +1,388 @@
+//! Fast path for unary gRPC calls, used by the KV service.
+//!
+//! tonic handles unary calls as streams: it boxes the body, buffers it and copies it. A KV request
+//! is usually a single DATA frame, which is decoded in place here. The response is one frame and
+//! the trailers. This saves a considerable part of the cost of a request. All other services use
+//! tonic.
+
+use std::{
+    convert::Infallible,
+    future::Future,
+    pin::{Pin, pin},
+    task::{Context, Poll, ready},
+};
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use http::{HeaderMap, HeaderValue, Response};
+use http_body::{Body, Frame, SizeHint};
+use prost::Message;
+use tokio::sync::Semaphore;
+use tonic::{Code, Status, codegen::StdError};
+
+use super::blocking::run_blocking;
+use crate::core::{
+    api::kv::range_parts::RangeParts,
+    server::{Reservation, Unavailable},
+};
+
+/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
+const PREFIX_BYTES: usize = 5;
+/// The `inline_max` for flat messages. Even large ones are decoded quickly.
+pub const ANY_SIZE: usize = usize::MAX;
+/// The `inline_max` for messages that may contain any number of others. An empty operation takes 2
+/// bytes encoded and 140 bytes decoded.
+pub const NESTED_BYTES_MAX: usize = 256 * 1024;
+/// Large messages that may wait to be decoded.
+const DECODES_WAITING_MAX: usize = 256;
+
+/// Reads the single message of a request.
+///
+/// A message above `inline_max` bytes is decoded by [`decode_aside`].
+///
+/// # Errors
+/// Same as gRPC for Go, if the message is larger than `bytes_max`, incomplete, compressed or
+/// malformed.
+pub async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
+where
+    B: Body<Data = Bytes, Error: Into<StdError>>,
+    Q: Message + Default + 'static,
+{
+    let bytes = read_bytes(headers, body, bytes_max).await?;
+    let is_large = bytes.len() > inline_max;
+    let decode =
+        move || Q::decode(bytes).map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")));
+    if is_large { decode_aside(decode).await } else { decode() }
+}
+
+/// Decodes a large message on a thread for blocking work, one at a time. So small requests do not
+/// wait, and the memory for decoding is limited.
+///
+/// # Errors
+/// Those of `decode`, and "too many requests" above [`DECODES_WAITING_MAX`].
+pub async fn decode_aside<T: Send + 'static>(decode: impl FnOnce() -> Result<T, Status> + Send + 'static) -> Result<T, Status> {
+    static LARGE_DECODE: Semaphore = Semaphore::const_new(1);
+    static WAITING: Semaphore = Semaphore::const_new(DECODES_WAITING_MAX);
+    let _place = WAITING.try_acquire().map_err(|_| Unavailable::TooManyRequests)?;
+    let turn = LARGE_DECODE.acquire().await.expect("the semaphore is never closed");
+    // The thread keeps the turn, also if the client gives up.
+    run_blocking(move || Ok((decode()?, turn))).await.map(|(decoded, _)| decoded)
+}
+
+async fn read_bytes<B>(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Bytes, Status>
+where
+    B: Body<Data = Bytes, Error: Into<StdError>>,
+{
+    let mut body = pin!(body);
+    let mut first = Bytes::new();
+    let mut buffer = BytesMut::new();
+    while let Some(frame) = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
+        let frame = frame.map_err(|error| match error.into().downcast::<Status>() {
+            // This server cancelled the request.
+            Ok(status) => *status,
+            Err(_) => Status::cancelled("context canceled"),
+        })?;
+        let Ok(data) = frame.into_data() else { continue };
+        if first.is_empty() && buffer.is_empty() {
+            check_length(&data, bytes_max)?;
+            first = data;
+            continue;
+        }
+        if buffer.is_empty() {
+            buffer.put(std::mem::take(&mut first));
+        }
+        buffer.put(data);
+        check_length(&buffer, bytes_max)?;
+    }
+    let mut message = if buffer.is_empty() { first } else { buffer.freeze() };
+    if message.len() < PREFIX_BYTES {
+        return Err(Status::internal("EOF"));
+    }
+    let compressed = message.get_u8() != 0;
+    let length = message.get_u32() as usize;
+    if compressed {
+        return Err(match headers.get("grpc-encoding").and_then(|encoding| encoding.to_str().ok()) {
+            None | Some("identity") => Status::internal("grpc: compressed flag set with identity or empty encoding"),
+            Some(encoding) => {
+                Status::unimplemented(format!("grpc: Decompressor is not installed for grpc-encoding \"{encoding}\""))
+            }
+        });
+    }
+    if length != message.len() {
+        return Err(Status::internal("unexpected EOF"));
+    }
+    Ok(message)
+}
+
+/// Refuses a message by its announced length, before all of it has arrived.
+fn check_length(head: &[u8], bytes_max: usize) -> Result<(), Status> {
+    let Some(length) = head.get(1..PREFIX_BYTES) else { return Ok(()) };
+    let length = u32::from_be_bytes(length.try_into().expect("four bytes")) as usize;
+    if length > bytes_max {
+        let text = format!("grpc: received message larger than max ({length} vs. {bytes_max})");
+        return Err(Status::resource_exhausted(text));
+    }
+    Ok(())
+}
+
+/// Builds the HTTP response of a call.
+pub fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
+    let mut response = Response::new(UnaryBody::default());
+    response.headers_mut().insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    match answer.and_then(UnaryResponse::into_body) {
+        Ok(body) => *response.body_mut() = body,
+        Err(status) => {
+            if let Err(error) = status.add_header(response.headers_mut()) {
+                // The text is not a valid header value: send at least the code.
+                tracing::debug!(%error, "an error's text can't be sent");
+                let code = HeaderValue::from(Code::Internal as i32);
+                response.headers_mut().insert("grpc-status", code);
+            }
+        }
+    }
+    response
+}
+
+/// A response that can be encoded into a [`UnaryBody`].
+pub trait UnaryResponse: Sized {
+    /// Encodes the response.
+    ///
+    /// # Errors
+    /// If the message is too large for gRPC.
+    fn into_body(self) -> Result<UnaryBody, Status>;
+}
+
+/// A response with the memory that is reserved for it until the client has read it.
+pub struct Reserved<A>(pub A, pub Reservation);
+
+impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        let mut body = self.0.into_body()?;
+        let largest = body.data.iter_mut().max_by_key(|piece| piece.len()).expect("a body has four pieces");
+        *largest = self.1.hold(std::mem::take(largest));
+        Ok(body)
+    }
+}
+
+/// Encodes a message into one buffer. Best for all but large messages.
+///
+/// # Errors
+/// See [`UnaryResponse::into_body`].
+pub fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
+    let length = message.encoded_len();
+    let mut data = BytesMut::with_capacity(PREFIX_BYTES + length);
+    data.put_slice(&prefix(length)?);
+    message.encode_raw(&mut data);
+    Ok(UnaryBody::new([data.freeze(), Bytes::new(), Bytes::new(), Bytes::new()]))
+}
+
+/// Builds a body from an encoded message in several pieces, without copying them.
+///
+/// # Errors
+/// See [`UnaryResponse::into_body`].
+pub fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
+    let prefix = prefix(pieces.iter().map(Bytes::len).sum())?;
+    let [a, b, c] = pieces;
+    Ok(UnaryBody::new([Bytes::copy_from_slice(&prefix), a, b, c]))
+}
+
+/// Builds a body from an encoded message, whose second piece is empty and is sent in parts.
+///
+/// # Errors
+/// See [`UnaryResponse::into_body`].
+pub fn body_in_parts([before, _, behind]: [Bytes; 3], parts: RangeParts) -> Result<UnaryBody, Status> {
+    let prefix = prefix(before.len() + parts.bytes() + behind.len())?;
+    let body = UnaryBody::new([Bytes::copy_from_slice(&prefix), before, Bytes::new(), behind]);
+    Ok(UnaryBody { parts: Some(Box::new(parts)), ..body })
+}
+
+fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
+    // The largest message that Go clients can accept.
+    let length = i32::try_from(length).map_err(|_| {
+        Status::resource_exhausted(format!("grpc: trying to send message larger than max ({length} vs. {})", i32::MAX))
+    })?;
+    let mut prefix = [0; PREFIX_BYTES];
+    prefix[1..].copy_from_slice(&length.to_be_bytes());
+    Ok(prefix)
+}
+
+/// Index of the last piece of a [`UnaryBody`].
+const LAST_PIECE: usize = 3;
+
+/// One message in up to four pieces, and the trailers of success. Empty if the call failed.
+#[derive(Default)]
+pub struct UnaryBody {
+    data: [Bytes; 4],
+    /// Index of the piece to send next.
+    next: usize,
+    with_trailers: bool,
+    /// Sent before the last piece.
+    parts: Option<Box<RangeParts>>,
+}
+
+impl UnaryBody {
+    fn new(data: [Bytes; 4]) -> Self {
+        Self { data, next: 0, with_trailers: true, parts: None }
+    }
+}
+
+impl Body for UnaryBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let this = &mut *self;
+        while let Some(piece) = this.data.get_mut(this.next) {
+            if this.next == LAST_PIECE
+                && let Some(parts) = &mut this.parts
+            {
+                if let Some(part) = ready!(parts.poll_next(cx)) {
+                    return Poll::Ready(Some(part.map(Frame::data)));
+                }
+                this.parts = None;
+            }
+            this.next += 1;
+            if !piece.is_empty() {
+                return Poll::Ready(Some(Ok(Frame::data(std::mem::take(piece)))));
+            }
+        }
+        if std::mem::take(&mut self.with_trailers) {
+            let mut trailers = HeaderMap::with_capacity(1);
+            trailers.insert("grpc-status", HeaderValue::from_static("0"));
+            return Poll::Ready(Some(Ok(Frame::trailers(trailers))));
+        }
+        Poll::Ready(None)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        !self.with_trailers
+    }
+
+    /// Exact if the whole body is in memory. The transport counts it then.
+    fn size_hint(&self) -> SizeHint {
+        if self.parts.is_some() {
+            return SizeHint::default();
+        }
+        SizeHint::with_exact(self.data.iter().map(|piece| piece.len() as u64).sum())
+    }
+}
+
+/// The body of a response, from the fast path or from tonic.
+pub enum GrpcBody {
+    Unary(UnaryBody),
+    Tonic(tonic::body::Body),
+}
+
+impl Body for GrpcBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        match self.get_mut() {
+            Self::Unary(body) => Pin::new(body).poll_frame(cx),
+            Self::Tonic(body) => Pin::new(body).poll_frame(cx),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            Self::Unary(body) => body.is_end_stream(),
+            Self::Tonic(body) => body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match self {
+            Self::Unary(body) => body.size_hint(),
+            Self::Tonic(body) => body.size_hint(),
+        }
+    }
+}
+
+/// The response of a service, as a future.
+pub type HttpFuture = Pin<Box<dyn Future<Output = Result<Response<GrpcBody>, Infallible>> + Send>>;
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::{BodyExt, Full, StreamBody};
+    use quorate_proto::etcdserverpb::PutRequest;
+
+    use super::*;
+
+    impl UnaryResponse for PutRequest {
+        fn into_body(self) -> Result<UnaryBody, Status> {
+            encode_body(&self)
+        }
+    }
+
+    fn framed(message: &PutRequest) -> Vec<u8> {
+        let body = message.encode_to_vec();
+        let mut bytes = vec![0];
+        bytes.extend_from_slice(&(body.len() as u32).to_be_bytes());
+        bytes.extend(body);
+        bytes
+    }
+
+    fn read(body: Vec<u8>, max: usize) -> Result<PutRequest, Status> {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        runtime.block_on(read_message(&HeaderMap::new(), Full::new(Bytes::from(body)), max, ANY_SIZE))
+    }
+
+    #[test]
+    fn a_message_in_one_frame_or_many_is_the_same() {
+        let request = PutRequest { key: "k".into(), value: vec![7; 3000].into(), ..PutRequest::default() };
+        let bytes = framed(&request);
+        assert_eq!(read(bytes.clone(), 4096).unwrap(), request);
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        for size in [1, 4, 5, 6, 1000] {
+            let frames: Vec<_> =
+                bytes.chunks(size).map(|part| Ok::<_, Infallible>(Frame::data(Bytes::copy_from_slice(part)))).collect();
+            let body = StreamBody::new(tokio_stream::iter(frames));
+            let headers = HeaderMap::new();
+            let read = read_message::<_, PutRequest>(&headers, body, 4096, ANY_SIZE);
+            assert_eq!(runtime.block_on(read).unwrap(), request);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_large_message_is_decoded_on_a_thread_as_well_as_inline() {
+        let request = PutRequest { key: "k".into(), value: vec![7; 3000].into(), ..PutRequest::default() };
+        for inline_max in [ANY_SIZE, 10] {
+            let body = Full::new(Bytes::from(framed(&request)));
+            assert_eq!(read_message::<_, PutRequest>(&HeaderMap::new(), body, 4096, inline_max).await.unwrap(), request);
+        }
+    }
+
+    #[test]
+    fn malformed_messages_get_the_errors_of_grpc_go() {
+        let request = PutRequest { key: "k".into(), value: vec![7; 100].into(), ..PutRequest::default() };
+        let bytes = framed(&request);
+        let status = read(bytes.clone(), 50).unwrap_err();
+        assert_eq!(status.code(), Code::ResourceExhausted);
+        assert_eq!(status.message(), format!("grpc: received message larger than max ({} vs. 50)", bytes.len() - 5));
+        assert_eq!(read(bytes[..20].to_vec(), 4096).unwrap_err().code(), Code::Internal);
+        assert_eq!(read(vec![], 4096).unwrap_err().code(), Code::Internal);
+        assert_eq!(read(vec![0, 0, 0, 0, 1, 0xff], 4096).unwrap_err().code(), Code::Internal);
+        assert_eq!(read(vec![1, 0, 0, 0, 0], 4096).unwrap_err().code(), Code::Internal);
+    }
+
+    #[tokio::test]
+    async fn success_has_trailers_and_failure_has_only_headers() {
+        let response = respond(Ok(PutRequest { key: "k".into(), ..PutRequest::default() }));
+        let body = response.into_body().collect().await.unwrap();
+        assert_eq!(body.trailers().unwrap()["grpc-status"], "0");
+        assert_eq!(body.to_bytes(), framed(&PutRequest { key: "k".into(), ..PutRequest::default() }));
+        let response = respond::<PutRequest>(Err(Status::not_found("no such thing")));
+        assert_eq!(response.headers()["grpc-status"], "5");
+        assert!(response.body().is_end_stream());
+    }
+
+    #[test]
+    fn damaged_messages_are_decoded_or_refused() {
+        let request = PutRequest { key: "k".into(), value: vec![7; 40].into(), lease: -1, ..PutRequest::default() };
+        crate::mangle::never_panics(&[framed(&request), framed(&PutRequest::default())], |bytes| {
+            if let Ok(request) = read(bytes.to_vec(), 4096) {
+                assert_eq!(PutRequest::decode(request.encode_to_vec().as_slice()).unwrap(), request);
+            }
+        });
+    }
+}

@@ -1,0 +1,76 @@
+//! `PUT /config/local/log` with `{"Level":"DEBUG"}`: changes the log level until the next start.
+//!
+//! Source: etcd 3.4. Unlike there, it needs the role root while authentication is on.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, Response, StatusCode, header::ALLOW};
+use http_body_util::{BodyExt, Limited};
+use serde::Deserialize;
+use tokio::time::timeout;
+use tonic::Code;
+
+use crate::core::{
+    api::grpc::credentials::RequestCredentials,
+    config::LogLevel,
+    listener::{
+        accept::OutgoingBody,
+        http::{Body, JSON, complete, failure},
+    },
+    server::ServerHandle,
+};
+
+/// Limits for the body. Larger and slower ones are refused.
+const BODY_BYTES_MAX: usize = 1024;
+const BODY_WITHIN: Duration = Duration::from_secs(10);
+
+/// Changes the level of the process's log.
+pub type SetLogLevel = Arc<dyn Fn(LogLevel) + Send + Sync>;
+
+/// Serves [`Self::PATH`].
+#[derive(Clone)]
+pub struct LogLevelService {
+    pub server: ServerHandle,
+    pub set_level: SetLogLevel,
+}
+
+#[derive(Deserialize)]
+struct LevelChange {
+    #[serde(alias = "Level")]
+    level: String,
+}
+
+impl LogLevelService {
+    pub const PATH: &str = "/config/local/log";
+
+    pub async fn answer(self, request: Request<impl OutgoingBody>) -> Response<Body> {
+        let (head, body) = request.into_parts();
+        if head.method != Method::PUT {
+            let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+            response.headers_mut().insert(ALLOW, HeaderValue::from_static("PUT"));
+            return response;
+        }
+        if let Err(refused) =
+            RequestCredentials::of(&self.server, &head.headers, &head.extensions).require_root(&self.server).await
+        {
+            let status = if refused.code() == Code::PermissionDenied { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
+            return error(status, refused.message());
+        }
+        let Some(level) = read_level(body).await else {
+            return error(StatusCode::BAD_REQUEST, r#"the body must be {"Level":"…"} with debug, info, warn, error or fatal"#);
+        };
+        tracing::warn!(to = ?level, "changing the log level");
+        (self.set_level)(level);
+        complete(StatusCode::NO_CONTENT, JSON, Bytes::new())
+    }
+}
+
+async fn read_level(body: impl OutgoingBody) -> Option<LogLevel> {
+    let body = timeout(BODY_WITHIN, Limited::new(body, BODY_BYTES_MAX).collect()).await.ok()?.ok()?;
+    LogLevel::parse(&serde_json::from_slice::<LevelChange>(&body.to_bytes()).ok()?.level)
+}
+
+fn error(status: StatusCode, message: &str) -> Response<Body> {
+    complete(status, JSON, serde_json::json!({ "message": message }).to_string())
+}

@@ -1,0 +1,9 @@
+//! What the HTTP endpoints share.
+//!
+//! - [`router`] passes each request that is not gRPC to its service.
+//! - [`health_facts`] provides the data for the health checks and metrics.
+//! - [`log_level`] changes the log level of a running member.
+
+pub mod health_facts;
+pub mod log_level;
+pub mod router;

@@ -1,0 +1,279 @@
+//! Large responses, such as a range of many keys: converted to JSON piece by piece, as fast as the
+//! client reads.
+//!
+//! A response may have hundreds of megabytes, and its JSON even more. So the JSON is never complete
+//! in memory. Some whole fields of an encoded message are a message of the same type, and the
+//! elements of a list are separate fields. So the JSON of the pieces can be joined:
+//!
+//! ```text
+//! {"header":{…},"kvs":[…,…   ,…,…   ,…   ],"count":"9"   }
+//! ```
+//!
+//! A field that is itself a large message, such as a range in a transaction, is converted in the same
+//! way, one [`Level`] deeper.
+
+use std::{
+    mem,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use bytes::Bytes;
+use http_body::{Body, Frame};
+use prost::encoding::{WireType, decode_key, decode_varint};
+use tonic::Status;
+
+use super::{
+    responses::{join, poll_data},
+    undecodable,
+};
+use crate::core::{
+    listener::{
+        accept::BoxError,
+        connections::{UnreadCharge, Usage},
+    },
+    message_json::{MessageType, Style},
+};
+
+/// Larger responses are converted in pieces of about this size.
+pub const PIECE_BYTES: usize = 64 * 1024;
+
+/// The JSON of an encoded message.
+pub struct LargeResponse<B> {
+    /// The response, then the messages in it that are being converted. Empty at the end.
+    levels: Vec<Level>,
+    /// The rest of the response.
+    rest: B,
+    /// The connection of the client, and what the response takes there.
+    usage: Option<Arc<Usage>>,
+    unread: Option<UnreadCharge>,
+    /// Other tasks run between two pieces.
+    must_yield: bool,
+}
+
+/// A message that is being converted.
+struct Level {
+    kind: MessageType,
+    /// What has arrived and is not converted.
+    buffer: Bytes,
+    /// Whether any JSON was written.
+    has_begun: bool,
+    /// The number of the last field, if it is a list. Its JSON has no end yet.
+    list: Option<u32>,
+}
+
+impl Level {
+    fn new(kind: MessageType, buffer: Bytes) -> Self {
+        Self { kind, buffer, has_begun: false, list: None }
+    }
+
+    /// Converts the next fields. `length` is the length of the first one. Returns the message in it
+    /// instead, if that is large.
+    fn convert(&mut self, number: u32, length: usize, json: &mut Vec<u8>) -> Result<Option<Self>, Status> {
+        let field = self.kind.field(number).ok_or_else(|| undecodable("a response has an unknown field"))?;
+        if length > PIECE_BYTES
+            && let Some(kind) = field.message()
+        {
+            if self.separate(number, json) {
+                json.extend_from_slice(format!("\"{}\":", field.name()).as_bytes());
+                json.extend(field.is_list().then_some(b'['));
+            }
+            self.list = field.is_list().then_some(number);
+            let mut message = self.buffer.split_to(length);
+            decode_key(&mut message).and_then(|_| decode_varint(&mut message)).map_err(undecodable)?;
+            return Ok(Some(Self::new(kind, message)));
+        }
+        let (mut end, mut last) = (length, number);
+        while end < PIECE_BYTES
+            && let Some((number, length)) = field_at(&self.buffer[end..])
+            && length <= PIECE_BYTES
+        {
+            (last, end) = (number, end + length);
+        }
+        let fields = self.kind.decode(self.buffer.split_to(end), Style::Gateway).map_err(undecodable)?;
+        let fields = serde_json::to_vec(&fields).map_err(undecodable)?;
+        let mut fields = &fields[1..fields.len() - 1];
+        if fields.is_empty() {
+            // Only default values, which JSON leaves out.
+            return Ok(None);
+        }
+        if !self.separate(number, json) {
+            let list = fields.iter().position(|byte| *byte == b'[').expect("the first field is a list");
+            fields = &fields[list + 1..];
+        }
+        self.list = self.kind.field(last).is_some_and(|field| field.is_list()).then_some(last);
+        json.extend_from_slice(if self.list.is_some() { &fields[..fields.len() - 1] } else { fields });
+        Ok(None)
+    }
+
+    /// Writes what stands between the last field and this one. Returns `false` if the field continues
+    /// the list before it.
+    fn separate(&mut self, number: u32, json: &mut Vec<u8>) -> bool {
+        let text: &[u8] = match self.list {
+            Some(list) if list == number => b",",
+            Some(_) => b"],",
+            None if mem::replace(&mut self.has_begun, true) => b",",
+            None => b"{",
+        };
+        json.extend_from_slice(text);
+        self.list != Some(number)
+    }
+
+    /// Writes the end of the message.
+    fn end(self, json: &mut Vec<u8>) {
+        json.extend_from_slice(match (self.has_begun, self.list) {
+            (false, _) => b"{}",
+            (true, None) => b"}",
+            (true, Some(_)) => b"]}",
+        });
+    }
+}
+
+impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
+    /// `first` is the beginning of the message.
+    pub fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<Usage>>) -> Self {
+        let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
+        Self { levels: vec![Level::new(kind, first)], rest, usage, unread, must_yield: false }
+    }
+
+    /// Waits until the next field of the last level is complete. Returns its number and length.
+    fn poll_field(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<(u32, usize)>, Status>> {
+        loop {
+            let is_response = self.levels.len() == 1;
+            let Some(level) = self.levels.last_mut() else { return Poll::Ready(Ok(None)) };
+            if let Some(field) = field_at(&level.buffer) {
+                return Poll::Ready(Ok(Some(field)));
+            }
+            let data = if is_response { ready!(poll_data(&mut self.rest, cx)?) } else { None };
+            match data {
+                Some(data) => level.buffer = join(mem::take(&mut level.buffer), data),
+                None if level.buffer.is_empty() => return Poll::Ready(Ok(None)),
+                None => return Poll::Ready(Err(undecodable("a response has an incomplete field"))),
+            }
+            let bytes = level.buffer.len();
+            self.unread = self.usage.as_ref().map(|usage| usage.charge(bytes));
+        }
+    }
+
+    /// Converts the next piece. Returns `None` at the end.
+    fn poll_piece(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+        let mut json = Vec::new();
+        while json.is_empty() {
+            let field = ready!(self.poll_field(cx)?);
+            let Some(mut level) = self.levels.pop() else { return Poll::Ready(Ok(None)) };
+            match field {
+                None => level.end(&mut json),
+                Some((number, length)) => {
+                    let deeper = level.convert(number, length, &mut json)?;
+                    self.levels.push(level);
+                    self.levels.extend(deeper);
+                }
+            }
+        }
+        Poll::Ready(Ok(Some(json.into())))
+    }
+}
+
+impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for LargeResponse<B> {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        if mem::take(&mut self.must_yield) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        let piece = ready!(self.poll_piece(cx)?);
+        self.must_yield = true;
+        Poll::Ready(piece.map(Frame::data).map(Ok))
+    }
+}
+
+/// Returns the number and the length of the field at the beginning of `bytes`. `None` if it is
+/// incomplete.
+fn field_at(bytes: &[u8]) -> Option<(u32, usize)> {
+    let mut rest = bytes;
+    let (number, wire_type) = decode_key(&mut rest).ok()?;
+    let length = match wire_type {
+        WireType::Varint => decode_varint(&mut rest).map(|_| 0).ok()?,
+        WireType::SixtyFourBit => 8,
+        WireType::ThirtyTwoBit => 4,
+        WireType::LengthDelimited => usize::try_from(decode_varint(&mut rest).ok()?).ok()?,
+        // Not used by this API.
+        WireType::StartGroup | WireType::EndGroup => return None,
+    };
+    (length <= rest.len()).then_some((number, bytes.len() - rest.len() + length))
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::{BodyExt, StreamBody};
+    use prost::Message;
+    use quorate_proto::{
+        etcdserverpb::{
+            LeaseLeasesResponse, LeaseStatus, PutResponse, RangeResponse, ResponseHeader, ResponseOp, TxnResponse,
+            response_op::Response,
+        },
+        mvccpb::KeyValue,
+    };
+
+    use super::*;
+
+    /// Converts a message that arrives in parts of `size` bytes. Returns the number of pieces too.
+    async fn convert(name: &str, message: &[u8], size: usize) -> Result<(usize, String), String> {
+        let parts: Vec<_> = message.chunks(size).map(|part| Ok(Frame::data(Bytes::copy_from_slice(part)))).collect();
+        let body = StreamBody::new(tokio_stream::iter(parts));
+        let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, None);
+        let (mut count, mut json) = (0, Vec::new());
+        while let Some(piece) = response.frame().await {
+            json.extend(piece.map_err(|error| error.to_string())?.into_data().unwrap());
+            count += 1;
+        }
+        Ok((count, String::from_utf8(json).unwrap()))
+    }
+
+    #[tokio::test]
+    async fn joined_pieces_are_the_json_of_the_message() {
+        let header = Some(ResponseHeader { revision: 5, ..Default::default() });
+        let kv = |at: usize| KeyValue { key: format!("[{at}").into(), value: vec![7; at].into(), ..Default::default() };
+        for (keys, count) in [(0, 0), (1, 1), (600, 600), (600, 0)] {
+            let range = RangeResponse { header, kvs: (0..keys).map(kv).collect(), more: false, count }.encode_to_vec();
+            let whole = MessageType::named("etcdserverpb.RangeResponse").decode(&*range, Style::Gateway).unwrap();
+            let whole = serde_json::to_string(&whole).unwrap();
+            for size in [1000, 70_000, usize::MAX] {
+                let (pieces, json) = convert("etcdserverpb.RangeResponse", &range, size).await.unwrap();
+                assert_eq!(json, whole, "{keys} keys in parts of {size}");
+                assert!(keys < 600 || pieces > 2, "{pieces}");
+            }
+        }
+        let leases = LeaseLeasesResponse { header, leases: (0..30_000).map(|id| LeaseStatus { id }).collect() };
+        let (_, json) = convert("etcdserverpb.LeaseLeasesResponse", &leases.encode_to_vec(), 1 << 20).await.unwrap();
+        let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+        assert_eq!((json["leases"].as_array().unwrap().len(), &json["leases"][29_999]["ID"]), (30_000, &"29999".into()));
+    }
+
+    #[tokio::test]
+    async fn large_messages_within_others_are_converted_in_pieces() {
+        let kv = |at: usize| KeyValue { key: format!("{at}").into(), value: vec![7; 100].into(), ..Default::default() };
+        let range =
+            |keys| Response::ResponseRange(RangeResponse { kvs: (0..keys).map(kv).collect(), count: 5, ..Default::default() });
+        let txn = |responses: Vec<Response>| {
+            let responses = responses.into_iter().map(|response| ResponseOp { response: Some(response) }).collect();
+            TxnResponse { header: Some(ResponseHeader::default()), succeeded: true, responses }
+        };
+        let put = || Response::ResponsePut(PutResponse::default());
+        let inner = Response::ResponseTxn(txn(vec![range(2), range(3000), put(), range(3000)]));
+        let message = txn(vec![put(), range(3000), range(3000), put(), inner]).encode_to_vec();
+        let whole = MessageType::named("etcdserverpb.TxnResponse").decode(&*message, Style::Gateway).unwrap();
+        let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, usize::MAX).await.unwrap();
+        assert_eq!(json, serde_json::to_string(&whole).unwrap());
+        assert!(pieces > message.len() / PIECE_BYTES, "{pieces}");
+    }
+
+    #[tokio::test]
+    async fn incomplete_message_is_an_error() {
+        let error = convert("etcdserverpb.RangeResponse", b"\x12\x05k", 2).await.unwrap_err();
+        assert!(error.contains("a response has an incomplete field"), "{error}");
+    }
+}

@@ -1,0 +1,70 @@
+//! Headers of HTTP requests as metadata of gRPC calls. Same as in etcd 3.7.
+//!
+//! | header | metadata |
+//! |---|---|
+//! | `Authorization: TOKEN` or `Bearer TOKEN` | `authorization` |
+//! | `Grpc-Metadata-NAME` | `NAME`, such as `hasleader` |
+//! | `traceparent`, `tracestate` | the same |
+//! | `Grpc-Timeout: 500m` | the time limit of the call |
+
+use std::time::Duration;
+
+use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
+use tonic::Status;
+
+use crate::core::listener::grpc_timeout::parse_timeout;
+
+/// The metadata for a call.
+pub fn of(headers: &HeaderMap) -> HeaderMap {
+    let mut metadata = HeaderMap::new();
+    for (name, value) in headers {
+        if name == AUTHORIZATION || name == "traceparent" || name == "tracestate" {
+            metadata.append(name, value.clone());
+        } else if let Some(name) = name.as_str().strip_prefix("grpc-metadata-")
+            && let Ok(name) = HeaderName::from_bytes(name.as_bytes())
+        {
+            metadata.append(name, value.clone());
+        }
+    }
+    metadata
+}
+
+/// The time limit of a call, if the client has set one.
+///
+/// # Errors
+/// The header is malformed.
+pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
+    let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
+    let text = String::from_utf8_lossy(value.as_bytes());
+    match parse_timeout(&text) {
+        Some(timeout) => Ok(Some(timeout)),
+        None => Err(Status::invalid_argument(format!("invalid grpc-timeout: {text}"))),
+    }
+}
+
+/// The error for a call that took longer than its limit.
+pub fn deadline_exceeded() -> Status {
+    Status::deadline_exceeded("context deadline exceeded")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_credentials_and_explicit_metadata_are_passed_on() {
+        let mut headers = HeaderMap::new();
+        for (name, value) in [
+            ("authorization", "Bearer t"),
+            ("grpc-metadata-hasleader", "true"),
+            ("grpc-metadata-", "x"),
+            ("accept", "*/*"),
+            ("token", "other"),
+        ] {
+            headers.insert(name, value.parse().unwrap());
+        }
+        let metadata = of(&headers);
+        assert_eq!(metadata.len(), 2, "{metadata:?}");
+        assert_eq!((&metadata["authorization"], &metadata["hasleader"]), (&headers["authorization"], &"true".parse().unwrap()));
+    }
+}

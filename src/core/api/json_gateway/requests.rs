@@ -1,0 +1,238 @@
+//! Reads requests: splits a body into its JSON objects, and encodes them for gRPC.
+
+use std::{
+    fmt::Display,
+    future::poll_fn,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use bytes::{Buf, Bytes, BytesMut};
+use http_body::Body;
+use tonic::Status;
+
+use crate::core::{
+    listener::{
+        accept::BoxError,
+        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    },
+    message_json::MessageType,
+};
+
+/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
+pub const PREFIX_BYTES: usize = 5;
+
+/// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of its
+/// JSON. The largest transaction has fewer values.
+const VALUES_MAX: usize = 500_000;
+
+/// Encodes a JSON object as a gRPC message.
+///
+/// # Errors
+/// The JSON is malformed, or a value does not fit its field.
+pub fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::Error> {
+    let mut message = vec![0; PREFIX_BYTES];
+    request.read(json, &mut message)?;
+    let length = u32::try_from(message.len() - PREFIX_BYTES).expect("requests are limited to a few megabytes");
+    message[1..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
+    Ok(message.into())
+}
+
+/// The error for a malformed body. For JSON, its text has the position.
+pub fn malformed(error: impl Display) -> Status {
+    Status::invalid_argument(format!("malformed request: {error}"))
+}
+
+/// The JSON objects in the body of a request.
+///
+/// A message that does not arrive completely is cancelled after a time, and when all such messages
+/// take too much memory (see [`UnfinishedRequests`]).
+pub struct JsonMessages<B> {
+    body: B,
+    has_ended: bool,
+    /// What has arrived of the next object.
+    buffer: BytesMut,
+    scanner: ObjectScanner,
+    bytes_max: usize,
+    /// Between the objects of a stream, any time may pass.
+    is_stream: bool,
+    unfinished: Arc<UnfinishedRequests>,
+    waiting: Option<UnfinishedRequest>,
+}
+
+impl<B> JsonMessages<B> {
+    pub fn new(body: B, is_stream: bool, bytes_max: usize, unfinished: Arc<UnfinishedRequests>) -> Self {
+        let (buffer, scanner) = Default::default();
+        Self { body, has_ended: false, buffer, scanner, bytes_max, is_stream, unfinished, waiting: None }
+    }
+
+    /// Takes the next object from the buffer, if it is complete.
+    fn take_object(&mut self) -> Result<Option<Bytes>, Status> {
+        if self.scanner.scanned == 0 {
+            let blank = self.buffer.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+            self.buffer.advance(blank);
+            if let Some(first) = self.buffer.first().filter(|first| **first != b'{') {
+                let first = char::from(*first).escape_default();
+                return Err(Status::invalid_argument(format!(
+                    "malformed request: it must be a JSON object, but begins with `{first}`"
+                )));
+            }
+        }
+        let end = self.scanner.find_end(&self.buffer);
+        if self.scanner.values > VALUES_MAX {
+            return Err(Status::resource_exhausted(format!("quorate: the request has more than {VALUES_MAX} JSON values")));
+        }
+        if end.unwrap_or(self.buffer.len()) > self.bytes_max {
+            let text = format!("quorate: the request is larger than {} bytes of JSON", self.bytes_max);
+            return Err(Status::resource_exhausted(text));
+        }
+        Ok(end.map(|end| self.buffer.split_to(end).freeze()))
+    }
+}
+
+impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
+    /// Waits for the end of the body, or for more than blanks. The caller holds `held_bytes` meanwhile.
+    pub async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
+        poll_fn(|cx| {
+            while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
+                if !matches!(frame, Some(Ok(frame)) if frame.data_ref().is_some_and(|data| data.trim_ascii().is_empty())) {
+                    return Poll::Ready(Ok(()));
+                }
+            }
+            self.waiting.get_or_insert_with(|| self.unfinished.add()).poll_cancelled(held_bytes, cx).map(Err)
+        })
+        .await
+    }
+
+    /// Returns the next object. If the body ends within one, returns what there is of it.
+    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        loop {
+            if let Some(object) = self.take_object().transpose() {
+                self.waiting = None;
+                return Poll::Ready(Some(object));
+            }
+            if self.has_ended {
+                self.scanner = ObjectScanner::default();
+                let rest = std::mem::take(&mut self.buffer);
+                return Poll::Ready((!rest.is_empty()).then(|| Ok(rest.freeze())));
+            }
+            match Pin::new(&mut self.body).poll_frame(cx) {
+                Poll::Ready(None) => self.has_ended = true,
+                Poll::Ready(Some(Err(_))) if self.is_stream => {
+                    return Poll::Ready(Some(Err(Status::cancelled("context canceled"))));
+                }
+                Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(malformed(error.into())))),
+                Poll::Ready(Some(Ok(frame))) => {
+                    let Ok(data) = frame.into_data() else { continue };
+                    if self.buffer.is_empty() { self.buffer = data.into() } else { self.buffer.extend_from_slice(&data) }
+                }
+                Poll::Pending if self.is_stream && self.buffer.is_empty() => {
+                    // An empty buffer still holds the memory of the last object.
+                    self.buffer = BytesMut::new();
+                    return Poll::Pending;
+                }
+                Poll::Pending => {
+                    let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
+                    return Poll::Ready(Some(Err(ready!(waiting.poll_cancelled(self.buffer.len(), cx)))));
+                }
+            }
+        }
+    }
+}
+
+/// Finds the end of a JSON object that arrives in pieces, and counts its values. Reads each byte once.
+#[derive(Default)]
+struct ObjectScanner {
+    scanned: usize,
+    depth: usize,
+    /// Approximate number of values in the object. Valid until the next one begins.
+    values: usize,
+    in_string: bool,
+    is_escaped: bool,
+}
+
+impl ObjectScanner {
+    /// Returns the length of the object at the beginning of `bytes`, and starts again. `None` if it
+    /// is incomplete. The next call must then have the same bytes and more.
+    fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        if self.scanned == 0 {
+            *self = Self::default();
+        }
+        for byte in &bytes[self.scanned..] {
+            self.scanned += 1;
+            match byte {
+                _ if self.is_escaped => self.is_escaped = false,
+                b'\\' if self.in_string => self.is_escaped = true,
+                b'"' => self.in_string = !self.in_string,
+                _ if self.in_string => {}
+                b',' => self.values += 1,
+                b'{' | b'[' => {
+                    self.values += 1;
+                    self.depth += 1;
+                }
+                b'}' | b']' => {
+                    self.depth -= 1;
+                    if self.depth == 0 {
+                        let scanned = std::mem::take(&mut self.scanned);
+                        return Some(scanned);
+                    }
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body::Frame;
+    use http_body_util::StreamBody;
+
+    use super::*;
+
+    /// Splits a body that arrives in pieces of `size` bytes.
+    async fn split(text: &str, size: usize) -> Vec<Result<String, String>> {
+        let frames: Vec<_> =
+            text.as_bytes().chunks(size).map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part)))).collect();
+        let body = StreamBody::new(tokio_stream::iter(frames));
+        let mut messages = JsonMessages::new(body, true, 40, Arc::new(UnfinishedRequests::new(1 << 20)));
+        let mut found = Vec::new();
+        while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await {
+            let is_error = message.is_err();
+            found.push(message.map(|json| String::from_utf8(json.into()).unwrap()).map_err(|status| status.message().to_owned()));
+            if is_error {
+                break;
+            }
+        }
+        found
+    }
+
+    #[tokio::test]
+    async fn objects_are_found_in_any_pieces() {
+        let text = " {\"a\":{\"b\":[1]}}\n{\"}\":\"\\\"{\"}{} {\"c\":";
+        let expected = [r#"{"a":{"b":[1]}}"#, r#"{"}":"\"{"}"#, "{}", r#"{"c":"#].map(|json| Ok(json.to_owned()));
+        for size in 1..=text.len() {
+            assert_eq!(split(text, size).await, expected, "in pieces of {size}");
+        }
+        assert!(split(" \n", 1).await.is_empty());
+    }
+
+    #[test]
+    fn values_are_counted_in_each_object() {
+        let mut scanner = ObjectScanner::default();
+        let text = br#"{"a":[1,2,{}],"b":",{["}{}"#;
+        assert_eq!((scanner.find_end(&text[..8]), scanner.values), (None, 3));
+        assert_eq!((scanner.find_end(text), scanner.values), (Some(text.len() - 2), 6));
+        assert_eq!((scanner.find_end(b"{}"), scanner.values), (Some(2), 1));
+    }
+
+    #[tokio::test]
+    async fn what_is_no_object_or_too_large_is_refused() {
+        let error = async |text: &str| split(text, 7).await.pop().unwrap().unwrap_err();
+        assert_eq!(error("{} [1]").await, "malformed request: it must be a JSON object, but begins with `[`");
+        let endless = format!("{{\"a\":\"{}", "x".repeat(1000));
+        assert_eq!(error(&endless).await, "quorate: the request is larger than 40 bytes of JSON");
+    }
+}

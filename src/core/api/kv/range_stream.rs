@@ -1,0 +1,286 @@
+//! The method `RangeStream`: sends a range in chunks, all at the same revision.
+//!
+//! As in etcd 3.7:
+//!
+//! - The first chunk has up to 10 keys. The limit doubles after small chunks and halves after large
+//!   ones.
+//! - Only the last message contains `header`, `more` and `count`. `count` includes all keys of the
+//!   range.
+//! - With a sort target but no sort order, each chunk is sorted separately, and the next one starts
+//!   after the last key in it. Keys may then be missing or sent twice.
+
+use std::pin::Pin;
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::RangeRequest;
+use tokio::sync::mpsc;
+use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
+use tonic::{Request, Response, Status, server::ServerStreamingService};
+
+use super::{
+    encoding::{RangeResponse, RangeStreamResponse},
+    validate,
+};
+use crate::core::{
+    api::grpc::{
+        blocking::run_blocking,
+        credentials::{RequestCredentials, check_auth_unchanged},
+        error::read_fault,
+        header,
+        metadata::check_metadata,
+    },
+    listener::connections::UnreadCharge,
+    server::ServerHandle,
+    state::{
+        apply::{RangeReply, range_options},
+        auth::{AuthStore, Author},
+        mvcc::{KvList, RangeOptions, Scan, View, decode_record, run_range},
+        refusal::Refusal,
+    },
+    storage::backend::BackendError,
+};
+
+/// Maximum number of keys in the first chunk.
+const FIRST_CHUNK_KEYS: usize = 10;
+/// Chunks that may wait for a slow client.
+const CHUNKS_AHEAD: usize = 2;
+
+/// The method `RangeStream`, for tonic.
+pub struct Method(pub ServerHandle);
+
+type Chunks = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
+
+/// A chunk in the queue counts as unread. Then the transport takes and counts it.
+type QueuedChunk = (Result<RangeStreamResponse, Status>, Option<UnreadCharge>);
+
+impl ServerStreamingService<RangeRequest> for Method {
+    type Response = RangeStreamResponse;
+    type ResponseStream = Chunks;
+    type Future = Pin<Box<dyn Future<Output = Result<Response<Chunks>, Status>> + Send>>;
+
+    fn call(&mut self, request: Request<RangeRequest>) -> Self::Future {
+        let server = self.0.clone();
+        Box::pin(async move {
+            check_metadata(&server, request.metadata().as_ref())?;
+            let credentials = RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
+            let request = request.into_inner();
+            validate::range_stream(&request)?;
+            if !request.serializable {
+                server.linearizable().await?;
+            }
+            let mut auth_revision = None;
+            let check = |auth: &AuthStore, author: &Author| {
+                auth_revision = Some(auth.revision());
+                auth.check_range(author, &request.key, &request.range_end)
+            };
+            let caller = credentials.authorize(&server, check).await?;
+            let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
+            tokio::spawn(async move {
+                let sent = match Progress::begin(&server, &request) {
+                    Ok(progress) => match send_all(&server, &credentials, auth_revision, progress, &chunks).await {
+                        // As in etcd 3.7, a token with a future auth revision is refused only after
+                        // all chunks.
+                        Ok(()) => check_auth_unchanged(&server, &caller),
+                        refused => refused,
+                    },
+                    Err(status) => Err(status),
+                };
+                if let Err(status) = sent {
+                    // Fails if the client has disconnected.
+                    let _ = chunks.send((Err(status), None)).await;
+                }
+            });
+            Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|(chunk, _)| chunk)) as Chunks))
+        })
+    }
+}
+
+/// Progress of a stream.
+struct Progress {
+    options: RangeOptions,
+    /// Maximum number of keys to send.
+    limit: usize,
+    /// The revision of all reads, and the store's revision at the start, which the header shows.
+    pinned: i64,
+    current: i64,
+    /// Start of the next chunk, and its maximum number of keys.
+    from: Bytes,
+    chunk_keys: usize,
+    sent: usize,
+    /// Half the maximum size of a request. After a smaller chunk, the next one has twice as many
+    /// keys.
+    small_bytes: usize,
+}
+
+impl Progress {
+    fn begin(server: &ServerHandle, request: &RangeRequest) -> Result<Self, Status> {
+        let (view, current) = server.store().view_at(request.revision).map_err(Refusal::from)?;
+        let options = range_options(request);
+        Ok(Self {
+            limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX),
+            pinned: view.upper().main,
+            current,
+            from: options.range.start().clone(),
+            chunk_keys: FIRST_CHUNK_KEYS,
+            sent: 0,
+            small_bytes: server.limits().request_bytes_max / 2,
+            options,
+        })
+    }
+
+    /// Reads the next message. Returns `true` with the last one.
+    ///
+    /// Each chunk has its own view of the store, so no disk transaction stays open while the client
+    /// reads.
+    fn next(&mut self, server: &ServerHandle) -> Result<(RangeResponse, bool), Status> {
+        let count_only = self.options.count_only;
+        let wanted = if count_only { 0 } else { self.chunk_keys.min(self.limit - self.sent) };
+        let is_last = self.sent + wanted == self.limit || count_only;
+        let part = RangeOptions { range: self.options.range.starting_at(self.from.clone()), ..self.options.clone() };
+        let read = server.store().read_at(self.pinned, |view| read_chunk(view, &part, wanted, is_last));
+        let (chunk, _) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from)?;
+        self.sent += chunk.kvs.len();
+        let bytes = chunk.kvs.frames().len();
+        match chunk.next {
+            Some(next) if chunk.rest.is_none() => {
+                self.from = next;
+                if bytes < self.small_bytes {
+                    self.chunk_keys *= 2;
+                } else if bytes > self.small_bytes * 4 {
+                    self.chunk_keys = (self.chunk_keys / 2).max(1);
+                }
+                Ok((RangeResponse { kvs: chunk.kvs, ..RangeResponse::default() }, false))
+            }
+            next => {
+                let more = next.is_some() && !count_only;
+                let count = self.sent as i64 + chunk.rest.unwrap_or(0);
+                let reply = RangeReply { revision: self.current, kvs: chunk.kvs, more, count };
+                Ok((RangeResponse::new(header::at(server, self.current), reply), true))
+            }
+        }
+    }
+}
+
+/// Reads and sends all chunks.
+///
+/// A chunk is read only when there is space in the queue, so a slow client occupies neither a
+/// thread nor one of the slots for long reads. `auth_revision` is the revision of users and roles
+/// at the permission check, or `None` if authentication was off.
+async fn send_all(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    auth_revision: Option<u64>,
+    mut progress: Progress,
+    chunks: &mpsc::Sender<QueuedChunk>,
+) -> Result<(), Status> {
+    let gone = || Status::cancelled("context canceled");
+    loop {
+        let slot = chunks.reserve().await.map_err(|_| gone())?;
+        let turn = server.admit_long_read(credentials.reads()).await?;
+        let on_thread = server.clone();
+        let (response, is_last);
+        (response, is_last, progress) = run_blocking(move || {
+            let (response, is_last) = progress.next(&on_thread)?;
+            Ok((response, is_last, progress))
+        })
+        .await?;
+        let charge = credentials.usage().map(|usage| usage.charge(response.kvs.frames().len()));
+        drop(turn);
+        // Check again for each chunk, since permissions may have changed.
+        if let Some(revision) = auth_revision {
+            server.state().auth.read().check_auth_revision(revision)?;
+        }
+        slot.send((Ok(RangeStreamResponse { range_response: Some(response) }), charge));
+        if is_last {
+            return Ok(());
+        }
+    }
+}
+
+struct Chunk {
+    kvs: KvList,
+    /// The key after the chunk.
+    next: Option<Bytes>,
+    /// Number of keys from `next` on. Only counted for the last chunk.
+    rest: Option<i64>,
+}
+
+/// Reads up to `keys` keys. If this is the last chunk, also counts the remaining ones.
+fn read_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -> Result<Chunk, BackendError> {
+    if !options.natural_order() && !options.count_only {
+        return read_sorted_chunk(view, options, keys, is_last);
+    }
+    let mut scan: Scan<'_> = view.scan(&options.range)?;
+    let mut kvs = KvList::default();
+    while let Some((key, found)) = scan.next_key(view.upper())? {
+        if kvs.len() < keys {
+            kvs.push(&options.show(view, &key, &found)?);
+            continue;
+        }
+        let mut rest = is_last.then_some(1);
+        while let Some(rest) = &mut rest
+            && scan.next_key(view.upper())?.is_some()
+        {
+            *rest += 1;
+        }
+        return Ok(Chunk { kvs, next: Some(key), rest });
+    }
+    Ok(Chunk { kvs, next: None, rest: None })
+}
+
+/// Same as [`read_chunk`], but sorted.
+fn read_sorted_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -> Result<Chunk, BackendError> {
+    let limit = i64::try_from(keys).unwrap_or(i64::MAX);
+    let found = run_range(view, &RangeOptions { limit, ..options.clone() })?;
+    let last = found.kvs.iter().last().filter(|_| found.more);
+    let Some(last) = last else { return Ok(Chunk { kvs: found.kvs, next: None, rest: None }) };
+    let last = decode_record(Bytes::copy_from_slice(last), view.upper())?;
+    let next = Bytes::from([&last.key[..], &[0]].concat());
+    let behind = RangeOptions { range: options.range.starting_at(next.clone()), count_only: true, ..options.clone() };
+    let rest = if is_last { Some(run_range(view, &behind)?.count) } else { None };
+    Ok(Chunk { kvs: found.kvs, next: Some(next), rest })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::etcdserverpb::AuthRoleAddRequest;
+
+    use super::*;
+    use crate::core::{
+        server::isolated_server,
+        state::{
+            auth::AuthCommand,
+            mvcc::{WriteTxn, WriterDisk},
+        },
+        storage::backend::Generation,
+    };
+
+    /// The client's permission may be revoked while it reads.
+    #[tokio::test]
+    async fn stream_ends_when_users_or_roles_change() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        for number in 0..2 * FIRST_CHUNK_KEYS {
+            let mut txn = WriteTxn::begin(server.store(), &mut disk);
+            txn.put(&format!("k{number:02}").into(), b"v", 0, None);
+            txn.end();
+        }
+        let request = RangeRequest { key: "k".into(), range_end: "l".into(), ..RangeRequest::default() };
+        let progress = Progress::begin(&server, &request).unwrap();
+        let auth = &server.state().auth;
+        // With one slot, the second chunk is read after the first one was received.
+        let (chunks, mut stream) = mpsc::channel::<QueuedChunk>(1);
+        let change_after_first = async {
+            let first = stream.recv().await.unwrap().0.unwrap();
+            let change = AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() });
+            auth.apply(&change, &Author::default(), 1, &Generation::default()).unwrap();
+            first.range_response.unwrap().kvs.len()
+        };
+        let credentials = RequestCredentials::default();
+        let sending = send_all(&server, &credentials, Some(auth.revision()), progress, &chunks);
+        let (sent, received) = tokio::join!(sending, change_after_first);
+        assert_eq!(received, FIRST_CHUNK_KEYS);
+        assert_eq!(sent.unwrap_err().message(), "etcdserver: revision of auth store is old");
+        assert!(stream.try_recv().is_err(), "the second chunk is not sent");
+    }
+}

@@ -1,0 +1,60 @@
+//! `Downgrade`: validates, enables or cancels a downgrade of the cluster version, as in etcd 3.7.
+//!
+//! No build of this program has the earlier version, so a downgrade lasts until it is cancelled.
+
+use quorate_proto::{
+    etcdserverpb::{DowngradeRequest, DowngradeResponse, downgrade_request::DowngradeAction},
+    membershippb::DowngradeInfoSetRequest,
+};
+use tonic::Status;
+
+use crate::core::{
+    api::{
+        grpc::{audited, credentials::RequestCredentials, error::ApiError, header},
+        storage::check_upgraded,
+    },
+    security::audit::Change,
+    server::ServerHandle,
+    state::apply::Command,
+};
+
+/// Serves `Downgrade`.
+pub async fn downgrade(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    request: DowngradeRequest,
+) -> Result<DowngradeResponse, Status> {
+    let caller = audited::check(server, credentials, || Change::plain("downgrade"), credentials.require_root(server)).await?;
+    let action = DowngradeAction::try_from(request.action).map_err(|_| ApiError::UnknownDowngradeAction)?;
+    server.linearizable().await?;
+    let members = server.state().members.read().clone();
+    let (major, minor) = members.cluster_version().and_then(parse_version).unwrap_or_default();
+    let change = if action == DowngradeAction::Cancel {
+        members.downgrade().map(|_| DowngradeInfoSetRequest::default())
+    } else {
+        let target = parse_version(&request.version).ok_or(ApiError::DowngradeVersionFormat)?;
+        if target.0 != major || Some(target.1) != minor.checked_sub(1) {
+            return Err(ApiError::DowngradeTarget.into());
+        }
+        if members.downgrade().is_some() {
+            return Err(ApiError::DowngradeInProgress.into());
+        }
+        (action == DowngradeAction::Enable)
+            .then(|| DowngradeInfoSetRequest { enabled: true, ver: format!("{major}.{}.0", target.1) })
+    };
+    if let Some(change) = change {
+        check_upgraded(server)?;
+        audited::propose(server, credentials, change, async |_: &DowngradeInfoSetRequest| Ok(caller), Command::Downgrade)
+            .await??;
+    }
+    Ok(DowngradeResponse { header: header::at(server, 0), version: format!("{major}.{minor}") })
+}
+
+/// Parses `X.Y` or `X.Y.Z`.
+fn parse_version(version: &str) -> Option<(u64, u64)> {
+    let numbers = version.split(['-', '+']).next()?.split('.').map(|part| part.parse().ok());
+    match numbers.collect::<Option<Vec<u64>>>()?[..] {
+        [major, minor] | [major, minor, _] => Some((major, minor)),
+        _ => None,
+    }
+}

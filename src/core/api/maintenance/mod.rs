@@ -1,0 +1,191 @@
+//! The Maintenance service: operations on a single member, such as status, hashes and
+//! defragmentation.
+
+pub mod downgrade;
+pub mod snapshot;
+
+use std::time::Duration;
+
+use quorate_proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo, DowngradeRequest,
+    DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
+    SnapshotRequest, StatusRequest, StatusResponse, alarm_request::AlarmAction, maintenance_server,
+};
+use tonic::{Request, Response, Status};
+
+use self::downgrade::downgrade;
+use super::grpc::{
+    audited,
+    blocking::run_blocking,
+    error::{ApiError, read_fault, unexpected_reply},
+    header,
+    metadata::accept_request,
+};
+use crate::core::{
+    limits,
+    security::audit::Change,
+    server::{ServerHandle, now},
+    state::{
+        apply::{Command, Reply},
+        mvcc::{hash_kv, hash_state},
+        refusal::Refusal,
+    },
+};
+
+/// Interval of the checks whether a transfer of leadership is complete.
+const TRANSFER_POLL: Duration = Duration::from_millis(10);
+
+/// Serves `etcdserverpb.Maintenance`.
+#[derive(Clone)]
+pub struct MaintenanceService {
+    server: ServerHandle,
+}
+
+impl MaintenanceService {
+    pub fn new(server: ServerHandle) -> Self {
+        Self { server }
+    }
+}
+
+/// Transfers leadership to `target`, and waits until it is the leader.
+async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), Status> {
+    if server.node().status().leader != server.identity().member_id {
+        return Err(ApiError::NotLeader.into());
+    }
+    let is_voter = server.state().members.read().get(target).is_some_and(|member| !member.is_learner);
+    if !is_voter {
+        return Err(ApiError::BadLeaderTransferee.into());
+    }
+    let deadline = now() + server.limits().request_timeout;
+    server.node().transfer_leader(target);
+    while server.node().status().leader != target {
+        if now() >= deadline {
+            return Err(ApiError::TimeoutLeaderTransfer.into());
+        }
+        tokio::time::sleep(TRANSFER_POLL).await;
+    }
+    Ok(())
+}
+
+#[tonic::async_trait]
+impl maintenance_server::Maintenance for MaintenanceService {
+    async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
+        let (credentials, mut request) = accept_request(&self.server, request)?;
+        // Unknown types count as none. Members use such numbers for further alarms.
+        request.set_alarm(request.alarm());
+        // etcd 3.7.1 crashes on an unknown action.
+        if AlarmAction::try_from(request.action).is_err() {
+            return Err(ApiError::UnknownAlarmAction.into());
+        }
+        let check = async |request: &AlarmRequest| match request.action() {
+            AlarmAction::Get => credentials.require_user(&self.server).await,
+            AlarmAction::Activate | AlarmAction::Deactivate => credentials.require_root(&self.server).await,
+        };
+        match audited::propose(&self.server, &credentials, request, check, Command::Alarm).await?? {
+            Reply::Alarms { revision, raised } => {
+                let alarms = raised
+                    .into_iter()
+                    .filter_map(|(kind, member_id)| Some(AlarmMember { member_id, alarm: kind.public_type()?.into() }));
+                Ok(Response::new(AlarmResponse { header: header::at(&self.server, revision), alarms: alarms.collect() }))
+            }
+            reply => Err(unexpected_reply(&reply)),
+        }
+    }
+
+    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let (credentials, StatusRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_user(&self.server).await?;
+        let node = self.server.node().status();
+        let sizes = self.server.flush().disk_sizes();
+        let mut errors = Vec::new();
+        if node.leader == 0 {
+            errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
+        }
+        for (kind, member) in self.server.state().alarms.read().public() {
+            errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
+        }
+        let own = self.server.identity().member_id;
+        let is_learner = self.server.state().members.read().get(own).is_some_and(|member| member.is_learner);
+        let target = self.server.state().members.read().downgrade().map(str::to_owned);
+        Ok(Response::new(StatusResponse {
+            header: header::at(&self.server, 0),
+            version: limits::SERVER_VERSION.into(),
+            db_size: sizes.allocated.cast_signed(),
+            leader: node.leader,
+            raft_index: node.committed,
+            raft_term: node.term,
+            raft_applied_index: self.server.progress().index(),
+            errors,
+            db_size_in_use: sizes.in_use.cast_signed(),
+            is_learner,
+            storage_version: limits::CLUSTER_VERSION.into(),
+            db_size_quota: self.server.limits().quota_bytes,
+            downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
+        }))
+    }
+
+    async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
+        let (credentials, DefragmentRequest {}) = accept_request(&self.server, request)?;
+        let change = || Change::plain("defragment");
+        let server = self.server.clone();
+        let defragmenting = async move { server.flush().defragment().await.map_err(Status::internal) };
+        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), defragmenting).await?;
+        Ok(Response::new(DefragmentResponse { header: None }))
+    }
+
+    async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
+        let (credentials, HashRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let server = self.server.clone();
+        let hash = run_blocking(move || {
+            let _timer = server.metrics().hash_duration.start_timer();
+            let hashed = hash_state(server.store()).map_err(|error| read_fault(&server, error))?;
+            Ok(hashed.map_err(Refusal::from)?)
+        })
+        .await?;
+        Ok(Response::new(HashResponse { header: header::at(&self.server, 0), hash }))
+    }
+
+    async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
+        let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let server = self.server.clone();
+        if let Some((hash, compact_revision)) = server.compact_hashes().get_full(revision).await {
+            let header = header::at(&server, 0);
+            return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: revision }));
+        }
+        let hash = run_blocking(move || {
+            let _timer = server.metrics().hash_rev_duration.start_timer();
+            let hashed = hash_kv(server.store(), revision).map_err(|error| read_fault(&server, error))?;
+            Ok(hashed.map_err(Refusal::from)?)
+        })
+        .await?;
+        Ok(Response::new(HashKvResponse {
+            header: header::at(&self.server, hash.current_revision),
+            hash: hash.hash,
+            compact_revision: hash.compact_revision,
+            hash_revision: hash.revision,
+        }))
+    }
+
+    type SnapshotStream = snapshot::Messages;
+
+    async fn snapshot(&self, request: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
+        let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        Ok(Response::new(snapshot::send_snapshot(&self.server).await?))
+    }
+
+    async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Result<Response<MoveLeaderResponse>, Status> {
+        let (credentials, MoveLeaderRequest { target_id: target }) = accept_request(&self.server, request)?;
+        let change = || Change::of("move leader", format!("{target:x}"));
+        let transfer = transfer_leadership(self.server.clone(), target);
+        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), transfer).await?;
+        Ok(Response::new(MoveLeaderResponse { header: None }))
+    }
+
+    async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        Ok(Response::new(downgrade(&self.server, &credentials, request).await?))
+    }
+}

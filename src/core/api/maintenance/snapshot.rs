@@ -1,0 +1,199 @@
+//! The method `Snapshot`: sends this member's state in etcd's file format.
+//!
+//! 1. Everything that is applied is flushed to the disk.
+//! 2. A background thread opens one read transaction. It reads the state twice: first to compute
+//!    the size of the file, then to send it.
+//! 3. The last message has the SHA-256 of all bytes before it.
+//!
+//! Writes continue meanwhile. But the disk cannot reuse pages while the transaction is open. So the
+//! client gets an error if it reads nothing for [`STALL_TIMEOUT`], or if the state file nears its
+//! quota.
+
+use std::{
+    io::{self, Write},
+    pin::Pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use futures_util::stream;
+use quorate_proto::etcdserverpb::SnapshotResponse;
+use tokio::{
+    runtime::{Builder, Runtime},
+    sync::{Semaphore, SemaphorePermit, mpsc, oneshot},
+};
+use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
+use tonic::Status;
+
+use crate::core::{
+    api::grpc::error::read_fault,
+    background, limits,
+    peer::SnapshotSource,
+    server::{BackendSnapshotSource, ServerHandle, now},
+    state::{
+        apply::read_applied,
+        etcd::{EtcdFileError, export},
+    },
+    storage::{
+        backend::DurableRead,
+        bbolt::{BboltError, digest::DigestWriter, measure, write},
+    },
+};
+
+/// Snapshots that are sent at a time. Further requests are refused.
+const SNAPSHOTS_MAX: usize = 4;
+/// Bytes of the file in one message. Source: etcd 3.7.
+const BLOB_BYTES: usize = 32 * 1024;
+/// Messages that may wait for a slow client.
+const BLOBS_AHEAD: usize = 16;
+/// How long the queue of messages may stay full.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often the size of the disk file is checked.
+const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check whether the flush is complete.
+const FLUSH_POLL: Duration = Duration::from_millis(10);
+
+/// The messages of a snapshot.
+pub type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
+
+/// Starts to send a snapshot. It contains every write that was acknowledged through this member
+/// before.
+///
+/// # Errors
+/// If too many snapshots are being sent, or the state cannot be flushed in time.
+pub async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
+    static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
+    let slot = SLOTS.try_acquire().map_err(|_| {
+        Status::resource_exhausted(format!("quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"))
+    })?;
+    let disk = flushed_state(server).await?;
+    let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
+    let (fail, failed) = oneshot::channel();
+    let on_thread = server.clone();
+    let sending = move || {
+        let _slot: SemaphorePermit<'_> = slot;
+        let _timer = on_thread.metrics().backend_snapshot_duration.start_timer();
+        let sent =
+            Blobs::new(&on_thread, messages).map_err(EtcdFileError::from).and_then(|blobs| send_file(disk.as_ref(), blobs));
+        if let Err(error) = sent {
+            // Fails if the client has disconnected.
+            let _ = fail.send(status_of(&on_thread, error));
+        }
+    };
+    background::spawn_background("snapshot", sending)
+        .map_err(|error| Status::resource_exhausted(format!("quorate: cannot start a thread to send a snapshot: {error}")))?;
+    // The error comes after the messages, because their queue may be full.
+    let end = stream::once(failed).filter_map(|failed| failed.ok().map(Err));
+    Ok(Box::pin(ReceiverStream::new(stream).map(Ok).chain(end)))
+}
+
+/// Flushes what is applied now, and opens the state on disk.
+async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, Status> {
+    let applied = server.progress().index();
+    let deadline = now() + server.limits().request_timeout;
+    server.flush().now();
+    loop {
+        let opened = server.store().backend().state().durable.read();
+        let disk = opened.map_err(|error| read_fault(server, error))?;
+        if read_applied(disk.as_ref()).map_err(|error| read_fault(server, error))?.index >= applied {
+            return Ok(disk);
+        }
+        drop(disk);
+        if now() >= deadline {
+            return Err(Status::deadline_exceeded("quorate: the disk is too slow: recent writes could not be flushed in time"));
+        }
+        tokio::time::sleep(FLUSH_POLL).await;
+    }
+}
+
+fn send_file(disk: &dyn DurableRead, mut blobs: Blobs) -> Result<(), EtcdFileError> {
+    let bytes = measure(|file| export(disk, file))?;
+    blobs.remaining = bytes;
+    let mut file = DigestWriter::new(blobs);
+    write(&mut file, bytes, |file| export(disk, file))?;
+    file.flush()?;
+    let digest = file.digest();
+    file.get_mut().send(Bytes::copy_from_slice(&digest))?;
+    Ok(())
+}
+
+fn status_of(server: &ServerHandle, error: EtcdFileError) -> Status {
+    match error {
+        EtcdFileError::Backend(error) => read_fault(server, error),
+        EtcdFileError::File(BboltError::Io(error)) => Status::deadline_exceeded(format!("quorate: {error}")),
+        error => Status::internal(format!("quorate: {error}")),
+    }
+}
+
+/// Sends the bytes that are written to it. It blocks while the client reads slowly.
+struct Blobs {
+    messages: mpsc::Sender<SnapshotResponse>,
+    buffer: Vec<u8>,
+    /// Bytes of the file that are not sent yet.
+    remaining: u64,
+    /// For the time limits. Sending does not depend on the runtime that serves clients.
+    runtime: Runtime,
+    source: Arc<dyn SnapshotSource>,
+    next_quota_check: Instant,
+}
+
+impl Blobs {
+    fn new(server: &ServerHandle, messages: mpsc::Sender<SnapshotResponse>) -> io::Result<Self> {
+        let backend = Arc::clone(server.store().backend());
+        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits().quota_bytes });
+        Ok(Self {
+            messages,
+            buffer: Vec::with_capacity(BLOB_BYTES),
+            remaining: 0,
+            runtime: Builder::new_current_thread().enable_time().build()?,
+            source,
+            next_quota_check: now() + QUOTA_CHECK_INTERVAL,
+        })
+    }
+
+    fn send(&mut self, blob: Bytes) -> io::Result<()> {
+        let message =
+            SnapshotResponse { header: None, remaining_bytes: self.remaining, blob, version: limits::CLUSTER_VERSION.into() };
+        let deadline = now() + STALL_TIMEOUT;
+        loop {
+            if now() >= self.next_quota_check {
+                self.source.may_stay_open().map_err(io::Error::other)?;
+                self.next_quota_check = now() + QUOTA_CHECK_INTERVAL;
+            }
+            let reserving = async { tokio::time::timeout(QUOTA_CHECK_INTERVAL, self.messages.reserve()).await };
+            match self.runtime.block_on(reserving) {
+                Ok(Ok(slot)) => {
+                    slot.send(message);
+                    return Ok(());
+                }
+                Ok(Err(_)) => return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the client has disconnected")),
+                Err(_) => {}
+            }
+            if now() >= deadline {
+                let text = format!("the snapshot was aborted: the client read nothing for {STALL_TIMEOUT:?}");
+                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+            }
+        }
+    }
+}
+
+impl Write for Blobs {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = bytes.len().min(BLOB_BYTES - self.buffer.len());
+        self.buffer.extend_from_slice(&bytes[..count]);
+        if self.buffer.len() == BLOB_BYTES {
+            self.flush()?;
+        }
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        if self.buffer.is_empty() {
+            return Ok(());
+        }
+        self.remaining -= self.buffer.len() as u64;
+        let blob = std::mem::replace(&mut self.buffer, Vec::with_capacity(BLOB_BYTES));
+        self.send(blob.into())
+    }
+}

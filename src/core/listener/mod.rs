@@ -1,0 +1,39 @@
+//! The client port: accepts connections, limits them, and passes requests to gRPC or HTTP.
+//!
+//! ```text
+//! limits       wait for a free slot
+//! listener     accept, TLS handshake, detect HTTP/1 or HTTP/2
+//! requests     count each request and its response
+//!   ├─ gRPC    api::router
+//!   └─ other   host_whitelist, then api::http_router
+//! ```
+//!
+//! Every limit protects the other clients of this member:
+//!
+//! | client | what happens when a limit is reached | module |
+//! |---|---|---|
+//! | opens many connections | the longest idle one is closed for a new one | [`limits`], [`connections`] |
+//! | does not read responses | its connection is closed | [`connections`] |
+//! | has very many calls in progress | further ones are refused | [`connections`] |
+//! | does not finish requests | the oldest are cancelled | [`unfinished_requests`] |
+//! | opens calls faster than they start | it is read more slowly | [`socket`] |
+//!
+//! [`call_metrics`] counts gRPC calls and messages. [`rejections`] and [`call_reports`] write to
+//! the log, a limited number of lines per second. [`traces`] sends sampled calls to a collector.
+
+pub mod accept;
+mod bind;
+pub mod call_metrics;
+pub mod call_reports;
+pub mod connection_info;
+pub mod connections;
+pub mod grpc_timeout;
+mod host_whitelist;
+pub mod http;
+pub mod limits;
+pub mod origins;
+mod rejections;
+pub mod requests;
+mod socket;
+pub mod traces;
+pub mod unfinished_requests;

@@ -1,0 +1,158 @@
+//! Passes each request of a connection to gRPC or HTTP, and counts its response until it is read.
+
+use std::{
+    convert::Infallible,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body::{Body, Frame, SizeHint};
+use http_body_util::{Either, Full};
+use hyper::body::Incoming;
+use parking_lot::Mutex;
+use tonic::Status;
+use tower_service::Service;
+
+use super::{
+    accept::{BoxError, OutgoingBody, Serves},
+    call_metrics::{Call, RequestBody, ResponseBody},
+    connection_info::ConnectionInfo,
+    connections::{ActiveCall, UnreadCharge, UnreadData, Usage},
+    http::{Body as HttpBody, HttpHandler, is_grpc},
+    limits::ConnectionLimits,
+    socket::NewCalls,
+};
+use crate::core::{
+    security::tls::PeerCertificate,
+    server::{Stages, metrics::Metrics},
+};
+
+/// Smaller bodies are counted only when the transport takes them, which is soon.
+const HELD_BYTES_MIN: usize = 4 * 1024;
+
+/// Handles the requests of one connection.
+///
+/// All requests use the same gRPC services, behind a lock. That is cheaper than cloning them for each
+/// request, since a call only creates the future.
+pub struct RequestHandler<G, H> {
+    pub serves: Serves,
+    pub grpc: Mutex<G>,
+    pub http: Mutex<H>,
+    pub metrics: Arc<Metrics>,
+    pub limits: ConnectionLimits,
+    pub is_tls: bool,
+    pub certificate: Option<PeerCertificate>,
+    /// Attached to every request.
+    pub connection: Arc<ConnectionInfo>,
+}
+
+impl<G, GB, H> RequestHandler<G, H>
+where
+    G: Service<Request<RequestBody<Incoming>>, Response = Response<GB>, Error = Infallible>,
+    GB: OutgoingBody,
+    H: HttpHandler<Incoming>,
+{
+    pub async fn handle(
+        self: Arc<Self>,
+        mut request: Request<Incoming>,
+        new_call: NewCalls,
+    ) -> Result<Response<CountedBody<GB>>, Infallible> {
+        drop(new_call);
+        let usage = Arc::clone(&self.connection.usage);
+        let Some(call) = usage.begin_call() else {
+            let refused = Status::resource_exhausted("quorate: this connection has too many calls in progress").into_http();
+            return Ok(refused.map(|body| CountedBody {
+                body: Either::Right(Either::Left(body)),
+                usage,
+                held: None,
+                _call: None,
+            }));
+        };
+        if let Some(certificate) = &self.certificate {
+            request.extensions_mut().insert(certificate.clone());
+        }
+        let to_grpc = match self.serves {
+            Serves::GrpcAndHttp => is_grpc(request.version(), request.headers()),
+            Serves::Grpc => true,
+            Serves::Http => false,
+        };
+        request.extensions_mut().insert(Arc::clone(&self.connection));
+        let response = if to_grpc {
+            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request);
+            response.await?.map(Either::Left)
+        } else if let Some(refused) = self.refuse_host(&request) {
+            refused.map(Either::Left).map(Either::Right)
+        } else {
+            let http = self.http.lock().clone();
+            // In a box, so that gRPC requests do not need space for it.
+            Box::pin(http.handle(request)).await.map(Either::Right)
+        };
+        Ok(response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: Some(call) }))
+    }
+
+    /// Checks the host name of a plain HTTP request. With TLS, the certificate ensures it.
+    fn refuse_host(&self, request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
+        if self.is_tls { None } else { self.limits.hosts.refuse(request) }
+    }
+}
+
+/// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
+pub async fn call_grpc<G, B, GB>(
+    grpc: &Mutex<G>,
+    metrics: &Metrics,
+    limits: &ConnectionLimits,
+    request: Request<B>,
+) -> Result<Response<ResponseBody<GB>>, Infallible>
+where
+    G: Service<Request<RequestBody<B>>, Response = Response<GB>, Error = Infallible>,
+{
+    let counted = Call::begin(metrics, &limits.reports, &request);
+    let stages = counted.as_ref().and_then(Call::stages).unwrap_or_else(Stages::current);
+    let (parts, body) = request.into_parts();
+    let body = RequestBody::new(body, &parts.headers, counted.as_ref(), metrics, &limits.unfinished);
+    let response = grpc.lock().call(Request::from_parts(parts, body));
+    let (parts, body) = stages.record(response).await?.into_parts();
+    let body = ResponseBody::new(body, &parts.headers, counted, metrics);
+    Ok(Response::from_parts(parts, body))
+}
+
+/// Body of a response. Counts its parts until the client has read them.
+pub struct CountedBody<GB> {
+    body: Either<ResponseBody<GB>, HttpBody>,
+    usage: Arc<Usage>,
+    /// For the parts that are still in `body`. The transport takes the next part only when the client
+    /// has room for it.
+    held: Option<UnreadCharge>,
+    _call: Option<ActiveCall>,
+}
+
+fn held(body: &impl Body, usage: &Arc<Usage>) -> Option<UnreadCharge> {
+    let bytes = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok())?;
+    (bytes >= HELD_BYTES_MIN).then(|| usage.charge(bytes))
+}
+
+impl<GB: OutgoingBody> Body for CountedBody<GB> {
+    type Data = UnreadData;
+    type Error = BoxError;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<UnreadData>, BoxError>>> {
+        let this = self.get_mut();
+        let frame = ready!(Pin::new(&mut this.body).poll_frame(cx));
+        let counted = frame.map(|frame| Ok(frame?.map_data(|data| this.usage.count_unread(data))));
+        if this.held.is_some() {
+            this.held = held(&this.body, &this.usage);
+        }
+        Poll::Ready(counted)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,137 @@
+//! Creates the data directory of one member of a new etcd cluster.
+//!
+//! ```text
+//! member/snap/db       the data, with the members of the new cluster
+//! member/snap/*.snap   a Raft snapshot with the same members
+//! member/wal/*.wal     an entry for each of them
+//! ```
+//!
+//! Everything is written to `member.part`, which is renamed when it is complete. Until then `member`
+//! is a file, so that etcd does not start as an empty member.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io::{BufWriter, Write},
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+};
+
+use super::{SnapshotError, at, io_at, open};
+use crate::core::{
+    offline::{
+        new_cluster::NewCluster,
+        recovery::{DataPaths, disk_space, survivor::Survivor},
+    },
+    state::etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, member_json},
+    storage::{
+        backend::Durable,
+        bbolt::{Buckets, measure, write},
+        data_dir::{DataDirError, unchanged::is_vacant},
+        etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
+    },
+};
+
+/// The text of the file `member`.
+const UNFINISHED: &str = "`quorate migrate export` has not finished. Run it again.\n";
+
+/// Where the data of an export comes from.
+#[derive(Clone, Debug)]
+pub enum Export {
+    Snapshot(PathBuf),
+    /// A data directory of ours that no server uses. It is not changed.
+    Member(DataPaths),
+}
+
+/// Creates the data directory.
+///
+/// # Errors
+/// See [`SnapshotError`]. etcd does not start on the directory of an interrupted export.
+pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), SnapshotError> {
+    let part = begin(data_dir)?;
+    if let Err(error) = fill(&part, from, cluster) {
+        // What is left is removed by the next attempt.
+        let _ = fs::remove_dir_all(&part);
+        return Err(error);
+    }
+    let member = data_dir.join("member");
+    fs::remove_file(&member).and_then(|()| fs::rename(&part, &member)).map_err(io_at(&member))?;
+    sync(data_dir)
+}
+
+fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), SnapshotError> {
+    let database = part.join("snap/db");
+    match from {
+        Export::Snapshot(path) => {
+            let snapshot = open(path, true)?;
+            write_database(path, &database, cluster, |file| copy(&snapshot, file))?;
+        }
+        Export::Member(paths) => {
+            let scratch = tempfile::tempdir_in(part).map_err(io_at(part))?;
+            let member = Survivor::open(paths)?;
+            disk_space::check_file(part, member.state.sizes()?.in_use)?;
+            let state = member.copy_state(&scratch.path().join("state.mdb"))?;
+            let disk = state.read()?;
+            write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?;
+        }
+    }
+    let mut members: Vec<_> = cluster.members.iter().map(|member| (member.id, member_json(member))).collect();
+    members.sort();
+    let log = first_etcd_log(cluster.own, cluster.cluster_id, &members);
+    create_file(&part.join("wal").join(FIRST_FILE), |file| Ok(file.write_all(&log)?))?;
+    let (name, snapshot) = first_etcd_snapshot(&members);
+    create_file(&part.join("snap").join(name), |file| Ok(file.write_all(&snapshot)?))?;
+    [&part.join("snap"), &part.join("wal"), part].into_iter().try_for_each(sync)
+}
+
+/// Creates `member.part` with its folders, and removes that of an interrupted attempt.
+fn begin(data_dir: &Path) -> Result<PathBuf, SnapshotError> {
+    let part = data_dir.join("member.part");
+    if part.exists() {
+        fs::remove_dir_all(&part).map_err(io_at(&part))?;
+    }
+    let member = data_dir.join("member");
+    if member.is_file() && fs::read(&member).is_ok_and(|text| UNFINISHED.as_bytes().starts_with(&text)) {
+        fs::remove_file(&member).map_err(io_at(&member))?;
+    }
+    if !is_vacant(data_dir)? {
+        return Err(DataDirError::NotEmpty { path: data_dir.display().to_string() }.into());
+    }
+    for folder in [part.join("snap"), part.join("wal")] {
+        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(io_at(&folder))?;
+    }
+    create_file(&member, |file| Ok(file.write_all(UNFINISHED.as_bytes())?))?;
+    sync(data_dir)?;
+    Ok(part)
+}
+
+/// Writes the database with the rows that `fill` adds. They come from `source`.
+fn write_database(
+    source: &Path,
+    path: &Path,
+    cluster: &NewCluster,
+    fill: impl Fn(&mut dyn Buckets) -> Result<(), EtcdFileError>,
+) -> Result<(), SnapshotError> {
+    let fill = |file: &mut dyn Buckets| {
+        let mut file = ForNewCluster::new(file, &cluster.members);
+        fill(&mut file)?;
+        Ok::<_, EtcdFileError>(file.end_bucket()?)
+    };
+    let bytes = measure(fill).map_err(at(source))?;
+    disk_space::check_file(path, bytes)?;
+    create_file(path, |file| write(file, bytes, fill))
+}
+
+fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>) -> Result<(), SnapshotError> {
+    let create = || {
+        let mut file = BufWriter::new(File::create(path)?);
+        fill(&mut file)?;
+        file.flush()?;
+        file.get_ref().sync_all()?;
+        Ok::<_, EtcdFileError>(())
+    };
+    create().map_err(at(path))
+}
+
+fn sync(folder: &Path) -> Result<(), SnapshotError> {
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(io_at(folder))
+}

@@ -1,0 +1,78 @@
+//! Creates the data directory of one member of a new cluster from etcd's data.
+//!
+//! 1. Open the data and check it.
+//! 2. Mark the directory as unfinished. Servers refuse it from now on.
+//! 3. Import the database into a new state file, and apply the rest of the log if there is one.
+//! 4. Set members, revision and position in the log, sync the state and put it in use.
+//! 5. Start an empty log after it.
+//! 6. Write the identity, which completes the directory.
+//!
+//! After an interruption, the next attempt starts again from the beginning.
+
+use std::{fs::File, sync::Arc};
+
+use super::{
+    SnapshotError, at,
+    etcd_member::{EtcdMember, Source},
+    io_at,
+};
+use crate::core::{
+    offline::{
+        new_cluster::{NewCluster, start_log},
+        recovery::{DataPaths, RecoveryError, disk_space},
+    },
+    raft::LogPoint,
+    state::etcd::import,
+    storage::{backend::Lmdb, data_dir::DataDir},
+};
+
+/// The position in the log at which the new cluster begins.
+const BEGIN: LogPoint = LogPoint { index: 1, term: 1 };
+
+/// Options of a restore.
+#[derive(Clone, Debug)]
+pub struct Restore {
+    pub from: Source,
+    /// Absent, empty, or left by an interrupted attempt.
+    pub to: DataPaths,
+    pub cluster: NewCluster,
+    /// Added to the revision.
+    pub bump_revision: i64,
+    /// Whether all history is compacted.
+    pub mark_compacted: bool,
+}
+
+/// Creates the data directory, and returns its revision. `progress` is called with the bytes that
+/// are imported, and the size of the database.
+///
+/// # Errors
+/// See [`SnapshotError`]. No server starts on an incomplete directory.
+pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i64, SnapshotError> {
+    if (wanted.bump_revision != 0) != wanted.mark_compacted {
+        return Err(SnapshotError::BumpAlone);
+    }
+    let etcd = EtcdMember::open(&wanted.from)?;
+    let total = etcd.database.bytes();
+    // Our records and their index need up to one and a half times the space.
+    disk_space::check(&wanted.to, total / 2 * 3)?;
+    let dir = DataDir::open(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
+    dir.begin_filling()?;
+    drop(dir.open_state()?);
+    let path = dir.new_state_path();
+    let state = Arc::new(Lmdb::open_unsynced(&path)?);
+    let file = File::open(&path).map_err(io_at(&path))?;
+    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total));
+    let imported = imported.map_err(at(wanted.from.path()))?;
+    let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
+    let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
+    let revision = bumped.ok_or(RecoveryError::Bump { revision, bump: wanted.bump_revision })?;
+    let cluster = &wanted.cluster;
+    cluster.take_over(state.as_ref(), BEGIN, revision, wanted.mark_compacted)?;
+    drop(state);
+    file.sync_all().map_err(io_at(&path))?;
+    dir.install_state(&path)?;
+    start_log(&dir, BEGIN, BEGIN.term)?;
+    dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
+    dir.end_filling()?;
+    Ok(revision)
+}

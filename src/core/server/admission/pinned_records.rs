@@ -1,0 +1,118 @@
+//! Records of a large range, which are read in parts while the client receives them.
+
+use std::sync::Arc;
+
+use crate::core::{
+    revision::Revision,
+    server::{SweepProgress, disk::sweep_progress::Pin},
+    state::mvcc::{KvList, MvccStore, View},
+    storage::backend::{BackendError, Result},
+};
+
+/// The records of a range that are still to be read. They stay readable although history is
+/// compacted, until [`Self::release`].
+pub struct PinnedRecords {
+    store: Arc<MvccStore>,
+    /// The main revision of the range.
+    main: i64,
+    pin: Option<Pin>,
+    /// In the order of the response.
+    revisions: std::vec::IntoIter<Revision>,
+}
+
+impl PinnedRecords {
+    /// Pins main revision `main`, at which the records were found.
+    pub fn new(store: &Arc<MvccStore>, sweep: &Arc<SweepProgress>, main: i64, revisions: Vec<Revision>) -> Self {
+        // Pinned before the check. So the sweep of a compaction that the check does not see respects
+        // the pin.
+        let pin = Some(sweep.pin(main)).filter(|_| main >= store.compact_revision());
+        Self { store: Arc::clone(store), main, pin, revisions: revisions.into_iter() }
+    }
+
+    /// Approximate memory in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        self.revisions.len() * size_of::<Revision>()
+    }
+
+    /// The number of records.
+    pub fn len(&self) -> usize {
+        self.revisions.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.revisions.len() == 0
+    }
+
+    /// Allows sweeps to delete the records. They remain readable until the next compaction.
+    pub fn release(&mut self) {
+        self.pin = None;
+    }
+
+    fn is_pinned(&self) -> bool {
+        self.pin.as_ref().is_some_and(Pin::holds)
+    }
+
+    /// Reads the next records: up to `records_max`, and about `bytes_max` bytes. Returns `None` if one
+    /// was deleted.
+    ///
+    /// # Errors
+    /// If the disk can't be read or is damaged.
+    pub fn next_part(&mut self, records_max: usize, bytes_max: usize) -> Result<Option<KvList>> {
+        let wanted = self.revisions.as_slice();
+        let wanted = &wanted[..wanted.len().min(records_max)];
+        let read = View::new(self.store.backend().state(), self.main).copy_records(wanted, bytes_max);
+        let part = match read {
+            // Checked after the read.
+            Err(BackendError::Missing(_)) if !self.is_pinned() && self.main < self.store.compact_revision() => return Ok(None),
+            part => part?,
+        };
+        self.revisions.by_ref().take(part.len()).for_each(drop);
+        Ok(Some(part))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::core::{
+        server::isolated_server,
+        state::mvcc::{WriteTxn, WriterDisk},
+        storage::backend::{Durable, MemoryStore, Table, table::meta},
+    };
+
+    #[test]
+    fn records_that_still_exist_are_read_after_compactions() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        let put = |key: &'static str, disk: &mut WriterDisk| {
+            let mut txn = WriteTxn::begin(server.store(), disk);
+            let revision = txn.put(&key.into(), b"v", 0, None);
+            txn.end();
+            revision
+        };
+        let revision = put("k", &mut disk);
+        let mut records = PinnedRecords::new(server.store(), server.sweep(), revision.main, vec![revision]);
+        records.release();
+        let other = put("other", &mut disk);
+        server.store().compact(other.main).unwrap();
+        assert_eq!(records.next_part(1, 1).unwrap().unwrap().len(), 1);
+    }
+
+    /// Regression: a member that installed a snapshot took the missing records for damage, and stopped.
+    #[test]
+    fn records_of_a_replaced_store_are_reported_as_deleted() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(server.store(), &mut disk);
+        let revision = txn.put(&"k".into(), b"v", 0, None);
+        txn.end();
+        let mut records = PinnedRecords::new(server.store(), server.sweep(), revision.main, vec![revision, revision]);
+        assert_eq!(records.next_part(1, 1).unwrap().unwrap().len(), 1);
+        let received = Arc::new(MemoryStore::default());
+        let compacted = 100i64.to_le_bytes();
+        received.commit(&mut |batch| batch.put(Table::Meta, meta::COMPACT_REVISION, &compacted)).unwrap();
+        server.sweep().end_pins();
+        server.store().replace(received).unwrap();
+        assert!(records.next_part(1, 1).unwrap().is_none());
+    }
+}

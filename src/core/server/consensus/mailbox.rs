@@ -1,0 +1,377 @@
+//! The mailbox of the node loop. Many threads add items; the loop takes all of them at once.
+//!
+//! - Each kind of item has its own queue and limit, so one kind cannot displace another.
+//! - Adding an item wakes the loop only if it sleeps.
+//! - Reports of progress alone do not wake it. The next turn finds them.
+
+use std::time::Instant;
+
+use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
+use quorate_proto::peer as wire;
+use tokio::sync::oneshot;
+
+use crate::core::{
+    peer::message_type,
+    raft::{AppliedState, Configuration, Followers, LogFault},
+};
+
+use super::{node_handle::ReadError, node_loop::ProposedChange};
+
+/// Limit of queued proposals. Further ones are refused.
+const PROPOSALS_MAX: usize = 20_000;
+/// Limit of their bytes.
+const PROPOSAL_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Limits for the proposals that a follower has forwarded and that are not committed yet, by number
+/// and bytes. Further ones wait at the follower.
+pub(crate) const FORWARDED_MAX: usize = 8192;
+pub(crate) const FORWARDED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Number of followers whose forwarded proposals fit into a leader's queue at the same time.
+pub(crate) const FOLLOWERS_MAX: usize = 8;
+/// Limits of queued appends, by number and bytes. Further ones are dropped; raft sends them again.
+const APPENDS_MAX: usize = 4096;
+const APPEND_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Limit of messages without entries, which are small.
+const MESSAGES_MAX: usize = 65_536;
+/// Limit of queued reads.
+const READS_MAX: usize = 100_000;
+/// Limit of queued membership changes.
+const CHANGES_MAX: usize = 64;
+
+pub(crate) type ReadWaiter = oneshot::Sender<Result<u64, ReadError>>;
+
+/// All queued items, by kind.
+#[derive(Default)]
+pub(crate) struct Inbox {
+    /// The ids of `proposals`, in the same order.
+    pub proposal_ids: Vec<u64>,
+    pub proposals: Vec<Bytes>,
+    proposal_bytes: usize,
+    pub changes: Vec<ProposedChange>,
+    pub messages: Vec<wire::Message>,
+    appends: Load,
+    /// Messages with proposals that followers have forwarded.
+    forwarded: Load,
+    pub reads: Vec<ReadWaiter>,
+    pub controls: Vec<Control>,
+    /// The highest reported index; 0 if there was no report.
+    pub applied: u64,
+    /// The latest report.
+    pub flushed: Option<AppliedState>,
+    /// Set to stop the loop. `true`: transfer leadership first.
+    pub stop: Option<bool>,
+}
+
+/// Number and size of messages with entries.
+#[derive(Clone, Copy, Default)]
+struct Load {
+    messages: usize,
+    bytes: usize,
+}
+
+impl Load {
+    /// Counts a message if it fits.
+    fn add(&mut self, message: &wire::Message, max: Self) -> bool {
+        let bytes: usize = message.entries.iter().map(|entry| entry.data.len() + entry.context.len()).sum();
+        let fits = self.messages < max.messages && self.bytes + bytes <= max.bytes;
+        if fits {
+            self.messages += 1;
+            self.bytes += bytes;
+        }
+        fits
+    }
+}
+
+/// Rare items that must not be lost.
+#[derive(Debug)]
+pub(crate) enum Control {
+    Persisted(Result<u64, LogFault>),
+    ConfChange {
+        index: u64,
+        accepted: bool,
+        configuration: Configuration,
+    },
+    SnapshotInstalled(AppliedState),
+    Unreachable(u64),
+    SnapshotSent {
+        member: u64,
+        ok: bool,
+    },
+    TransferLeader(u64),
+    HandOver,
+    /// The reply is `None` if this member does not lead.
+    Followers(oneshot::Sender<Option<Followers>>),
+}
+
+impl Inbox {
+    /// Removes all items and keeps the memory.
+    pub fn clear(&mut self) {
+        self.proposal_ids.clear();
+        self.proposals.clear();
+        self.changes.clear();
+        self.messages.clear();
+        self.reads.clear();
+        self.controls.clear();
+        (self.proposal_bytes, self.applied) = (0, 0);
+        (self.appends, self.forwarded) = (Load::default(), Load::default());
+        (self.flushed, self.stop) = (None, None);
+    }
+
+    fn wants_attention(&self) -> bool {
+        !(self.proposals.is_empty()
+            && self.changes.is_empty()
+            && self.messages.is_empty()
+            && self.reads.is_empty()
+            && self.controls.is_empty()
+            && self.stop.is_none())
+    }
+}
+
+#[derive(Default)]
+struct Shared {
+    inbox: Inbox,
+    asleep: bool,
+    wake_on_applied: bool,
+    closed: bool,
+}
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct Mailbox {
+    shared: Mutex<Shared>,
+    wake: Condvar,
+}
+
+/// Why the mailbox refused an item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MailboxError {
+    Full,
+    Closed,
+}
+
+impl Mailbox {
+    pub fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), MailboxError> {
+        self.put(|inbox| {
+            if inbox.proposals.len() >= PROPOSALS_MAX || inbox.proposal_bytes + data.len() > PROPOSAL_BYTES_MAX {
+                return Err(MailboxError::Full);
+            }
+            inbox.proposal_bytes += data.len();
+            inbox.proposal_ids.push(id);
+            inbox.proposals.push(data);
+            Ok(())
+        })
+    }
+
+    pub fn queue_change(&self, change: ProposedChange) -> Result<(), MailboxError> {
+        self.put(|inbox| {
+            if inbox.changes.len() >= CHANGES_MAX {
+                return Err(MailboxError::Full);
+            }
+            inbox.changes.push(change);
+            Ok(())
+        })
+    }
+
+    pub fn read(&self, waiter: ReadWaiter) -> Result<(), MailboxError> {
+        self.put(|inbox| {
+            if inbox.reads.len() >= READS_MAX {
+                return Err(MailboxError::Full);
+            }
+            inbox.reads.push(waiter);
+            Ok(())
+        })
+    }
+
+    /// Adds the messages that fit and drops the others.
+    pub fn deliver(&self, messages: Vec<wire::Message>) {
+        // Messages to a closed mailbox are lost, which raft tolerates.
+        let _ = self.put(|inbox| {
+            for message in messages {
+                let fits = match message.r#type {
+                    message_type::APPEND if !message.entries.is_empty() => {
+                        inbox.appends.add(&message, Load { messages: APPENDS_MAX, bytes: APPEND_BYTES_MAX })
+                    }
+                    // Always fits, as long as each follower keeps its limit.
+                    message_type::PROPOSE => {
+                        let (messages, bytes) = (FOLLOWERS_MAX * FORWARDED_MAX, FOLLOWERS_MAX * FORWARDED_BYTES_MAX);
+                        inbox.forwarded.add(&message, Load { messages, bytes })
+                    }
+                    _ => inbox.messages.len() < MESSAGES_MAX,
+                };
+                if fits {
+                    inbox.messages.push(message);
+                }
+            }
+            Ok(())
+        });
+    }
+
+    /// Returns whether the message was added.
+    pub fn deliver_snapshot(&self, message: wire::Message) -> bool {
+        let put = self.put(|inbox| {
+            if inbox.messages.len() >= MESSAGES_MAX {
+                return Err(MailboxError::Full);
+            }
+            inbox.messages.push(message);
+            Ok(())
+        });
+        put.is_ok()
+    }
+
+    pub fn control(&self, control: Control) {
+        // A closed mailbox needs no control items.
+        let _ = self.put(|inbox| {
+            let again = matches!(control, Control::Unreachable(member)
+                if inbox.controls.iter().any(|waiting| matches!(waiting, Control::Unreachable(same) if *same == member)));
+            if !again {
+                inbox.controls.push(control);
+            }
+            Ok(())
+        });
+    }
+
+    pub fn stop(&self, transfer: bool) {
+        let _ = self.put(|inbox| {
+            inbox.stop = Some(transfer);
+            Ok(())
+        });
+    }
+
+    pub fn applied(&self, index: u64) {
+        let mut shared = self.shared.lock();
+        shared.inbox.applied = shared.inbox.applied.max(index);
+        if shared.wake_on_applied && shared.asleep {
+            shared.asleep = false;
+            drop(shared);
+            self.wake.notify_one();
+        }
+    }
+
+    pub fn flushed(&self, state: AppliedState) {
+        self.shared.lock().inbox.flushed = Some(state);
+    }
+
+    fn put(&self, put: impl FnOnce(&mut Inbox) -> Result<(), MailboxError>) -> Result<(), MailboxError> {
+        let mut shared = self.shared.lock();
+        if shared.closed {
+            return Err(MailboxError::Closed);
+        }
+        put(&mut shared.inbox)?;
+        let wake = std::mem::take(&mut shared.asleep);
+        drop(shared);
+        if wake {
+            self.wake.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Waits for an item until `deadline` and moves everything into `taken`, which must be empty.
+    /// With `wake_on_applied`, progress of the apply thread also ends the wait.
+    pub fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on_applied: bool) {
+        let mut shared = self.shared.lock();
+        shared.wake_on_applied = wake_on_applied;
+        let applied_counts = wake_on_applied && shared.inbox.applied > 0;
+        if !shared.inbox.wants_attention() && !applied_counts {
+            shared.asleep = true;
+            while shared.asleep {
+                if self.wake.wait_until(&mut shared, deadline).timed_out() {
+                    break;
+                }
+            }
+            shared.asleep = false;
+        }
+        std::mem::swap(&mut shared.inbox, taken);
+    }
+
+    /// Moves everything into `taken`, which must be empty, without waiting.
+    pub fn take_now(&self, taken: &mut Inbox) {
+        std::mem::swap(&mut self.shared.lock().inbox, taken);
+    }
+
+    /// Whether there is an item that would wake the loop.
+    pub fn has_work(&self, wake_on_applied: bool) -> bool {
+        let inbox = &self.shared.lock().inbox;
+        inbox.wants_attention() || (wake_on_applied && inbox.applied > 0)
+    }
+
+    /// Refuses further items and returns the remaining ones.
+    pub fn close(&self) -> Inbox {
+        let mut shared = self.shared.lock();
+        shared.closed = true;
+        std::mem::take(&mut shared.inbox)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn soon() -> Instant {
+        Instant::now() + Duration::from_millis(20)
+    }
+
+    #[test]
+    fn items_are_taken_by_kind_and_in_order() {
+        let mailbox = Mailbox::default();
+        for id in 0..3 {
+            mailbox.queue_proposal(id, vec![id as u8].into()).unwrap();
+        }
+        mailbox.applied(7);
+        mailbox.applied(5);
+        mailbox.control(Control::Unreachable(2));
+        mailbox.control(Control::Unreachable(2));
+        let mut inbox = Inbox::default();
+        mailbox.take(&mut inbox, soon(), false);
+        assert_eq!(inbox.proposal_ids, [0, 1, 2]);
+        assert_eq!((inbox.proposals.len(), inbox.applied, inbox.controls.len()), (3, 7, 1));
+    }
+
+    #[test]
+    fn applied_progress_wakes_only_when_requested() {
+        let mailbox = Mailbox::default();
+        let mut inbox = Inbox::default();
+        let begun = Instant::now();
+        mailbox.applied(1);
+        mailbox.take(&mut inbox, begun + Duration::from_secs(60), true);
+        assert_eq!(inbox.applied, 1);
+        inbox.clear();
+        mailbox.applied(2);
+        let deadline = soon();
+        mailbox.take(&mut inbox, deadline, false);
+        assert!(Instant::now() >= deadline);
+    }
+
+    #[test]
+    fn full_queues_refuse_proposals_and_drop_appends_but_keep_heartbeats() {
+        let mailbox = Mailbox::default();
+        let half = Bytes::from(vec![0; PROPOSAL_BYTES_MAX / 2]);
+        mailbox.queue_proposal(1, half.clone()).unwrap();
+        mailbox.queue_proposal(2, half.clone()).unwrap();
+        assert_eq!(mailbox.queue_proposal(3, "x".into()), Err(MailboxError::Full));
+        let with_entry = |r#type, data| {
+            let entries = vec![wire::Entry { data, ..Default::default() }];
+            wire::Message { r#type, entries, ..Default::default() }
+        };
+        let append = with_entry(message_type::APPEND, half);
+        mailbox.deliver(vec![append.clone(), append.clone(), append, wire::Message::default()]);
+        let passed_on = with_entry(message_type::PROPOSE, vec![0; FORWARDED_BYTES_MAX].into());
+        mailbox.deliver(vec![passed_on; FOLLOWERS_MAX]);
+        let mut inbox = Inbox::default();
+        mailbox.take(&mut inbox, soon(), false);
+        let kinds: Vec<_> = inbox.messages.iter().map(|message| message.r#type).collect();
+        assert_eq!(kinds[..3], [message_type::APPEND, message_type::APPEND, 0]);
+        assert_eq!(kinds[3..], [message_type::PROPOSE; FOLLOWERS_MAX], "what followers pass on is not dropped for appends");
+        inbox.clear();
+        mailbox.queue_proposal(3, "x".into()).unwrap();
+    }
+
+    #[test]
+    fn closed_mailbox_returns_its_contents_and_refuses_new_items() {
+        let mailbox = Mailbox::default();
+        mailbox.queue_proposal(1, "x".into()).unwrap();
+        assert_eq!(mailbox.close().proposal_ids, [1]);
+        assert_eq!(mailbox.queue_proposal(2, "x".into()), Err(MailboxError::Closed));
+    }
+}

@@ -1,0 +1,225 @@
+//! [`NodeHandle`]: how other threads use the node loop. It is cheap to clone.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
+};
+
+use bytes::Bytes;
+use quorate_proto::peer as wire;
+use tokio::sync::{oneshot, watch};
+
+use super::{
+    mailbox::{Control, Mailbox, MailboxError},
+    node_loop::ProposedChange,
+};
+use crate::core::{
+    raft::{Followers, Leadership, MembershipChange, Role, Status},
+    server::{Progress, Unavailable},
+};
+
+impl From<MailboxError> for Unavailable {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Full => Self::TooManyRequests,
+            MailboxError::Closed => Self::Stopped,
+        }
+    }
+}
+
+/// Why there is no read index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReadError {
+    /// Another member leads now, so it is unknown whether the read index is complete. Retrying is
+    /// safe.
+    #[error("leadership moved while a read waited")]
+    LeaderChanged,
+    #[error("too many reads wait for consensus")]
+    QueueFull,
+    #[error("this member is stopping")]
+    Stopped,
+}
+
+/// The state of consensus on this member at the end of the loop's last turn.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct NodeStatus {
+    pub term: u64,
+    /// 0 if there is no leader.
+    pub leader: u64,
+    pub role: Role,
+    pub committed: u64,
+    /// As reported to the loop. The state machine may be further.
+    pub applied: u64,
+    pub last_index: u64,
+    /// There is no other member, not even a learner, and everything that others may have shown is
+    /// applied.
+    pub is_alone: bool,
+}
+
+/// The node's status, which other threads read without asking the loop.
+#[derive(Default)]
+pub(crate) struct PublishedStatus {
+    term: AtomicU64,
+    leader: AtomicU64,
+    role: AtomicU8,
+    committed: AtomicU64,
+    applied: AtomicU64,
+    last_index: AtomicU64,
+    is_alone: AtomicBool,
+    /// The commit index if this member is the only voter and leads, else 0. Reads at this index
+    /// need no round.
+    lone_read_index: AtomicU64,
+}
+
+impl PublishedStatus {
+    /// Must be called before any effect of `status` leaves this member. So an acknowledged write is
+    /// never above the published commit index.
+    pub fn update(&self, status: &Status, is_alone: bool) {
+        let lone = if status.decides_alone { status.committed } else { 0 };
+        self.lone_read_index.store(lone, Ordering::Release);
+        self.committed.store(status.committed, Ordering::Release);
+        self.term.store(status.term, Ordering::Release);
+        self.leader.store(status.leader, Ordering::Release);
+        self.role.store(status.role as u8, Ordering::Release);
+        self.applied.store(status.applied, Ordering::Release);
+        self.last_index.store(status.last_index, Ordering::Release);
+        self.is_alone.store(is_alone, Ordering::Release);
+    }
+}
+
+/// Sends requests and reports to the node loop. All methods except `read_index` and `followers`
+/// return at once.
+#[derive(Clone)]
+pub struct NodeHandle {
+    pub(crate) mailbox: Arc<Mailbox>,
+    pub(crate) published: Arc<PublishedStatus>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+}
+
+#[cfg(test)]
+impl NodeHandle {
+    /// A handle without a node loop.
+    pub fn disconnected() -> Self {
+        let (_, leadership) = watch::channel(Leadership::default());
+        Self { mailbox: Arc::default(), published: Arc::default(), leadership }
+    }
+}
+
+impl NodeHandle {
+    /// Queues a proposal.
+    ///
+    /// `Wiring::dropped` is called with `id` if no leader accepts the proposal within the request
+    /// timeout. An accepted proposal can still be lost with its leader, so the caller needs
+    /// its own deadline.
+    pub fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), Unavailable> {
+        self.mailbox.queue_proposal(id, data).map_err(Unavailable::from)
+    }
+
+    /// Queues a membership change; `id` as in [`Self::queue_proposal`]. It waits until earlier changes are
+    /// applied.
+    pub fn queue_change(&self, id: u64, change: MembershipChange, context: Bytes) -> Result<(), Unavailable> {
+        self.mailbox.queue_change(ProposedChange { id, change, context }).map_err(Unavailable::from)
+    }
+
+    /// How far the other members are. `None` if this member does not lead or is stopping.
+    pub async fn followers(&self) -> Option<Followers> {
+        let (reply, answer) = oneshot::channel();
+        self.mailbox.control(Control::Followers(reply));
+        answer.await.ok().flatten()
+    }
+
+    /// Returns an index that covers every write acknowledged before this call. A member that has
+    /// applied it may answer the read.
+    ///
+    /// Waits for a leader and retries every half second. The caller gives up by dropping the
+    /// future.
+    pub async fn read_index(&self) -> Result<u64, ReadError> {
+        let lone = self.published.lone_read_index.load(Ordering::Acquire);
+        if lone != 0 {
+            return Ok(lone);
+        }
+        let (waiter, answer) = oneshot::channel();
+        self.mailbox.read(waiter).map_err(|why| match why {
+            MailboxError::Full => ReadError::QueueFull,
+            MailboxError::Closed => ReadError::Stopped,
+        })?;
+        answer.await.unwrap_or(Err(ReadError::Stopped))
+    }
+
+    /// Transfers leadership to `member`. A follower forwards this to its leader. There is no reply:
+    /// watch [`Self::leadership`]. A transfer ends silently after an election timeout.
+    pub fn transfer_leader(&self, member: u64) {
+        self.mailbox.control(Control::TransferLeader(member));
+    }
+
+    /// Transfers leadership, if this member leads, to the member that can take over soonest.
+    pub fn hand_over(&self) {
+        self.mailbox.control(Control::HandOver);
+    }
+
+    /// Delivers messages from other members. Those beyond the queue's limits are dropped; raft
+    /// sends again.
+    pub fn deliver(&self, messages: Vec<wire::Message>) {
+        self.mailbox.deliver(messages);
+    }
+
+    /// Delivers the message of a received snapshot. `false` if the queue is full or closed: then
+    /// the snapshot will not be installed. Otherwise it is either installed or refused later.
+    #[must_use]
+    pub fn deliver_snapshot(&self, message: wire::Message) -> bool {
+        self.mailbox.deliver_snapshot(message)
+    }
+
+    /// Reports that a message to this member could not be delivered.
+    pub fn unreachable(&self, member: u64) {
+        self.mailbox.control(Control::Unreachable(member));
+    }
+
+    /// Reports the result of sending a snapshot to this member.
+    pub fn snapshot_sent(&self, member: u64, ok: bool) {
+        self.mailbox.control(Control::SnapshotSent { member, ok });
+    }
+
+    /// Reports progress of the apply and flush threads.
+    pub fn progress(&self, progress: Progress) {
+        match progress {
+            Progress::Applied(index) => self.mailbox.applied(index),
+            Progress::ConfChange { index, accepted, configuration } => {
+                self.mailbox.control(Control::ConfChange { index, accepted, configuration });
+            }
+            Progress::Flushed(state) => self.mailbox.flushed(state),
+            Progress::SnapshotInstalled(state) => self.mailbox.control(Control::SnapshotInstalled(state)),
+        }
+    }
+
+    /// The last published status.
+    pub fn status(&self) -> NodeStatus {
+        let published = &*self.published;
+        let role = match published.role.load(Ordering::Acquire) {
+            1 => Role::PreCandidate,
+            2 => Role::Candidate,
+            3 => Role::Leader,
+            _ => Role::Follower,
+        };
+        NodeStatus {
+            term: published.term.load(Ordering::Acquire),
+            leader: published.leader.load(Ordering::Acquire),
+            role,
+            committed: published.committed.load(Ordering::Acquire),
+            applied: published.applied.load(Ordering::Acquire),
+            last_index: published.last_index.load(Ordering::Acquire),
+            is_alone: published.is_alone.load(Ordering::Acquire),
+        }
+    }
+
+    /// The current leadership. The receiver can wait for changes.
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.leadership.clone()
+    }
+
+    /// Stops the loop. With `transfer`, a leader first tries to transfer leadership for up to 500
+    /// ms.
+    pub fn stop(&self, transfer: bool) {
+        self.mailbox.stop(transfer);
+    }
+}

@@ -1,0 +1,216 @@
+//! Linearizable reads that wait for a read index, and the rounds that fetch it.
+//!
+//! A round confirms the leader's commit index as of its start. So a read joins only a round that
+//! starts after the read arrived. Few rounds run at a time; reads that arrive meanwhile share the
+//! next one.
+//!
+//! A slow round is requested again, because its request may be lost. The first answer counts, even
+//! to the first request: between distant or busy members it is only slow.
+
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
+
+use crate::core::{
+    raft::ReadReady,
+    server::consensus::{mailbox::ReadWaiter, node_handle::ReadError},
+};
+
+/// Rounds in progress at a time.
+const ROUNDS_MAX: usize = 2;
+/// Rounds without an answer for this long are requested again.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct PendingReads {
+    waiting: Vec<ReadWaiter>,
+    rounds: VecDeque<Round>,
+    last_request: u64,
+    /// When the last request was sent.
+    last_sent: Option<Instant>,
+}
+
+struct Round {
+    /// The number of its first request. An answer to this or any later request completes the round.
+    request: u64,
+    leader: u64,
+    waiters: Vec<ReadWaiter>,
+}
+
+impl PendingReads {
+    /// Adds newly arrived reads.
+    pub fn take(&mut self, arrived: &mut Vec<ReadWaiter>) {
+        self.waiting.append(arrived);
+    }
+
+    /// Starts a round for all waiting reads, if there is a leader. Returns the number of the
+    /// request to send.
+    pub fn begin(&mut self, leader: u64, now: Instant) -> Option<u64> {
+        if self.waiting.is_empty() || self.rounds.len() >= ROUNDS_MAX || leader == 0 {
+            return None;
+        }
+        let request = self.next_request(now);
+        self.rounds.push_back(Round { request, leader, waiters: std::mem::take(&mut self.waiting) });
+        Some(request)
+    }
+
+    fn next_request(&mut self, now: Instant) -> u64 {
+        self.last_sent = Some(now);
+        self.last_request += 1;
+        self.last_request
+    }
+
+    /// Whether no read waits for a round.
+    pub fn is_idle(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Completes the round of this request and all earlier ones.
+    pub fn answer(&mut self, read: ReadReady) {
+        while self.rounds.front().is_some_and(|round| round.request <= read.request) {
+            let round = self.rounds.pop_front().expect("just seen");
+            for waiter in round.waiters {
+                // The caller may have given up.
+                let _ = waiter.send(Ok(read.index));
+            }
+        }
+    }
+
+    /// Removes reads whose callers have given up. Returns the number of a new request if the rounds
+    /// in progress are late.
+    pub fn retry(&mut self, now: Instant) -> Option<u64> {
+        self.waiting.retain(|waiter| !waiter.is_closed());
+        self.rounds.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.is_closed()));
+        self.rounds.retain(|round| !round.waiters.is_empty());
+        let is_late = self.last_sent.is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
+        (is_late && !self.rounds.is_empty()).then(|| self.next_request(now))
+    }
+
+    /// Fails rounds that asked another leader. Rounds that asked the same leader in an earlier term
+    /// start again. Without a leader, rounds wait for the next one.
+    pub fn leader_changed(&mut self, leader: u64) {
+        if leader == 0 {
+            return;
+        }
+        for round in std::mem::take(&mut self.rounds) {
+            if round.leader == leader {
+                self.waiting.extend(round.waiters);
+                continue;
+            }
+            for waiter in round.waiters {
+                let _ = waiter.send(Err(ReadError::LeaderChanged));
+            }
+        }
+    }
+
+    pub fn fail(&mut self, error: ReadError) {
+        let rounds = std::mem::take(&mut self.rounds).into_iter().flat_map(|round| round.waiters);
+        for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
+            let _ = waiter.send(Err(error));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
+
+    use super::*;
+
+    type Answer = Receiver<Result<u64, ReadError>>;
+
+    fn arrive(reads: &mut PendingReads) -> Answer {
+        let (waiter, answer) = oneshot::channel();
+        reads.take(&mut vec![waiter]);
+        answer
+    }
+
+    #[test]
+    fn read_never_joins_an_earlier_round() {
+        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let (mut first, mut second) = (arrive(&mut reads), arrive(&mut reads));
+        let round = reads.begin(1, now).unwrap();
+        let mut late = arrive(&mut reads);
+        reads.answer(ReadReady { request: round, index: 7 });
+        assert_eq!((first.try_recv(), second.try_recv()), (Ok(Ok(7)), Ok(Ok(7))));
+        assert_eq!(late.try_recv(), Err(TryRecvError::Empty));
+        assert_eq!(reads.begin(1, now), Some(round + 1));
+    }
+
+    #[test]
+    fn later_round_answers_earlier_rounds() {
+        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let mut first = arrive(&mut reads);
+        reads.begin(1, now);
+        let mut second = arrive(&mut reads);
+        let later = reads.begin(1, now).unwrap();
+        reads.answer(ReadReady { request: later, index: 9 });
+        assert_eq!((first.try_recv(), second.try_recv()), (Ok(Ok(9)), Ok(Ok(9))));
+    }
+
+    #[test]
+    fn rounds_are_bounded_and_need_a_leader() {
+        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let _answers: Vec<_> = (0..=ROUNDS_MAX)
+            .map(|_| {
+                let answer = arrive(&mut reads);
+                assert_eq!(reads.begin(0, now), None);
+                reads.begin(1, now);
+                answer
+            })
+            .collect();
+        assert_eq!(reads.rounds.len(), ROUNDS_MAX);
+        assert!(!reads.is_idle());
+    }
+
+    #[test]
+    fn lost_round_is_retried_for_reads_that_still_wait() {
+        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let (mut waits, gone) = (arrive(&mut reads), arrive(&mut reads));
+        let lost = reads.begin(1, now).unwrap();
+        drop(gone);
+        assert_eq!(reads.retry(now + RETRY_AFTER / 2), None);
+        let again = reads.retry(now + RETRY_AFTER).unwrap();
+        assert!(again > lost);
+        assert_eq!(reads.rounds[0].waiters.len(), 1);
+        reads.answer(ReadReady { request: again, index: 4 });
+        assert_eq!(waits.try_recv(), Ok(Ok(4)));
+        assert_eq!(reads.retry(now + 9 * RETRY_AFTER), None, "no read waits");
+    }
+
+    /// Regression: rounds that took longer than half a second were abandoned and restarted forever.
+    /// With members 320 ms apart, no follower answered a linearizable read.
+    #[test]
+    fn slow_answer_to_the_first_request_counts_after_retries() {
+        let (mut reads, mut now) = (PendingReads::default(), Instant::now());
+        let mut read = arrive(&mut reads);
+        let first = reads.begin(1, now).unwrap();
+        for _ in 0..5 {
+            now += RETRY_AFTER;
+            assert!(reads.retry(now).is_some());
+        }
+        let mut late = arrive(&mut reads);
+        let second = reads.begin(1, now).unwrap();
+        reads.answer(ReadReady { request: first, index: 3 });
+        assert_eq!((read.try_recv(), late.try_recv()), (Ok(Ok(3)), Err(TryRecvError::Empty)));
+        reads.answer(ReadReady { request: second - 1, index: 4 });
+        assert_eq!(late.try_recv(), Err(TryRecvError::Empty), "that question was asked before the read came");
+        reads.answer(ReadReady { request: second, index: 5 });
+        assert_eq!(late.try_recv(), Ok(Ok(5)));
+    }
+
+    #[test]
+    fn rounds_fail_on_a_new_leader_and_restart_on_the_same() {
+        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let mut read = arrive(&mut reads);
+        reads.begin(1, now);
+        reads.leader_changed(0);
+        assert_eq!(read.try_recv(), Err(TryRecvError::Empty));
+        reads.leader_changed(1);
+        assert!(!reads.is_idle());
+        reads.begin(1, now);
+        reads.leader_changed(2);
+        assert_eq!(read.try_recv(), Ok(Err(ReadError::LeaderChanged)));
+    }
+}

@@ -1,0 +1,604 @@
+//! Tests of the node loop with real threads. A simple consumer replaces the state machine.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    thread::JoinHandle,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use crossbeam_channel::{Receiver, unbounded};
+use parking_lot::{Condvar, Mutex};
+use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
+
+use super::{
+    mailbox::FORWARDED_BYTES_MAX,
+    node_handle::{NodeHandle, ReadError},
+    node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
+};
+use crate::core::{
+    clock::Clock,
+    peer::{NoPeers, SharedTransport, Transport, message_type},
+    raft::{
+        AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange, NodeOptions,
+        Role, bootstrap, memory_log::MemoryLog,
+    },
+    server::{ApplyTask, Progress, Unavailable},
+    state::{
+        apply::{Command, Proposal},
+        auth::Author,
+    },
+    storage::wal::EngineLog,
+};
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The progress of a member: its applied index and the number of applied proposals.
+#[derive(Default)]
+struct Applied {
+    index: AtomicU64,
+    count: Mutex<u64>,
+    newer: Condvar,
+}
+
+impl Applied {
+    fn wait_for(&self, count: u64) {
+        let deadline = Instant::now() + TIMEOUT;
+        let mut seen = self.count.lock();
+        while *seen < count {
+            assert!(!self.newer.wait_until(&mut seen, deadline).timed_out(), "{} of {count} entries were applied", *seen);
+        }
+    }
+}
+
+struct Member {
+    handle: NodeHandle,
+    applied: Arc<Applied>,
+    dropped: Receiver<u64>,
+    faults: Receiver<String>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+fn options(id: u64, tick: Duration) -> LoopOptions {
+    LoopOptions {
+        // The raft library draws the election timeouts, as in a server.
+        node: NodeOptions { election_seed: None, pre_vote: true, window_bytes_max: 1 << 20, ..NodeOptions::for_tests(id) },
+        tick,
+        request_timeout: Duration::from_millis(300),
+        catch_up_entries: 100,
+        initial_election_tick_advance: true,
+    }
+}
+
+fn member(id: u64, voters: &[u64], log: Arc<dyn LogStore>, transport: SharedTransport) -> Member {
+    if log.state().unwrap().is_empty() {
+        bootstrap(&*log, voters.iter().map(|&id| (id, Bytes::copy_from_slice(&id.to_be_bytes()))).collect()).unwrap();
+    }
+    let (tasks_in, tasks) = unbounded();
+    let (dropped_in, dropped) = unbounded();
+    let (faults_in, faults) = unbounded();
+    let wiring = Wiring {
+        metrics: Arc::new(crate::core::server::metrics::Metrics::new(&[], false)),
+        apply: Box::new(move |task| drop(tasks_in.send(task))),
+        transport,
+        dropped: Box::new(move |id, _| dropped_in.send(id).unwrap()),
+        snapshot_refused: Box::new(|index| panic!("state of {index} refused")),
+        start_writer: group_writer(Arc::clone(&log)),
+        clock: Clock::System,
+    };
+    let options = options(id, Duration::from_millis(10));
+    let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
+    let raft = raft.spawn(handle.clone(), move |text| faults_in.send(text).unwrap()).unwrap();
+    let applied = Arc::new(Applied::default());
+    let consumer = std::thread::spawn({
+        let (handle, applied) = (handle.clone(), Arc::clone(&applied));
+        move || consume(&tasks, &handle, &applied)
+    });
+    Member { handle, applied, dropped, faults, threads: vec![raft, consumer] }
+}
+
+fn consume(tasks: &Receiver<ApplyTask>, handle: &NodeHandle, applied: &Applied) {
+    let mut state = AppliedState::default();
+    let mut flushed = 0;
+    for task in tasks {
+        let ApplyTask::Entries(entries) = task else { continue };
+        let mut proposals = 0;
+        for entry in entries {
+            assert_eq!(entry.index, state.index + 1);
+            (state.index, state.term) = (entry.index, entry.term);
+            if entry.kind == EntryKind::ConfChange {
+                let id = u64::from_be_bytes(entry.data[..8].try_into().unwrap());
+                let is_learner = entry.data.len() > 8;
+                let change = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
+                state.configuration = state.configuration.after(change);
+                handle.progress(Progress::ConfChange {
+                    index: entry.index,
+                    accepted: true,
+                    configuration: state.configuration.clone(),
+                });
+            } else if !entry.data.is_empty() {
+                proposals += 1;
+            }
+        }
+        applied.index.store(state.index, Ordering::Release);
+        handle.progress(Progress::Applied(state.index));
+        if state.index > flushed + 1000 {
+            flushed = state.index;
+            handle.progress(Progress::Flushed(state.clone()));
+        }
+        *applied.count.lock() += proposals;
+        applied.newer.notify_all();
+    }
+}
+
+impl Member {
+    fn stop(self, transfer: bool) {
+        self.handle.stop(transfer);
+        for thread in self.threads {
+            thread.join().unwrap();
+        }
+    }
+
+    fn wait_until(&self, what: &str, reached: impl Fn(&NodeHandle) -> bool) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !reached(&self.handle) {
+            assert!(Instant::now() < deadline, "{what}: {:?}", self.handle.status());
+            std::thread::yield_now();
+        }
+    }
+}
+
+/// Delivers messages directly to the mailboxes of other members.
+#[derive(Default)]
+struct Switch {
+    members: Mutex<BTreeMap<u64, NodeHandle>>,
+}
+
+impl Transport for Switch {
+    fn send(&self, messages: Vec<wire::Message>) {
+        let members = self.members.lock();
+        for message in messages {
+            if let Some(to) = members.get(&message.to) {
+                to.deliver(vec![message]);
+            }
+        }
+    }
+
+    fn set_peers(&self, _: Vec<(u64, Vec<String>)>) {}
+
+    fn active_since(&self, _: u64) -> Option<Instant> {
+        None
+    }
+
+    fn version_of(&self, _: u64) -> Option<String> {
+        None
+    }
+}
+
+fn cluster() -> (Arc<Switch>, BTreeMap<u64, Member>) {
+    let switch = Arc::new(Switch::default());
+    let members: BTreeMap<_, _> = (1..=3)
+        .map(|id| (id, member(id, &[1, 2, 3], Arc::new(MemoryLog::default()), Arc::clone(&switch) as SharedTransport)))
+        .collect();
+    for (&id, member) in &members {
+        switch.members.lock().insert(id, member.handle.clone());
+    }
+    (switch, members)
+}
+
+fn leader_of(members: &BTreeMap<u64, Member>) -> u64 {
+    let first = members.values().next().unwrap();
+    first.wait_until("a leader that all know", |_| {
+        let leader = first.handle.status().leader;
+        leader != 0
+            && members.values().all(|member| member.handle.status().leader == leader)
+            && members.get(&leader).is_some_and(|leader| leader.handle.status().role == Role::Leader)
+    });
+    first.handle.status().leader
+}
+
+fn cpu_time() -> Duration {
+    let used = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    Duration::new(used.tv_sec as u64, used.tv_nsec as u32)
+}
+
+#[test]
+fn single_member_applies_ten_thousand_entries_in_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = Arc::new(EngineLog::open(directory.path()).unwrap());
+    let alone = member(1, &[1], log, Arc::new(NoPeers));
+    alone.wait_until("it leads at once", |handle| handle.status().role == Role::Leader && handle.status().committed == 2);
+    assert!(alone.handle.status().is_alone);
+
+    let data = Bytes::from(vec![7; 256]);
+    let (cpu, clock) = (cpu_time(), Instant::now());
+    for id in 0..10_000 {
+        alone.handle.queue_proposal(id, data.clone()).unwrap();
+    }
+    alone.applied.wait_for(10_000);
+    let (cpu, clock) = (cpu_time().saturating_sub(cpu), clock.elapsed());
+    eprintln!("batched: {:?} CPU and {:?} an entry", cpu / 10_000, clock / 10_000);
+
+    let mut latencies: Vec<_> = (0..500)
+        .map(|round| {
+            let sent = Instant::now();
+            alone.handle.queue_proposal(round, data.clone()).unwrap();
+            alone.applied.wait_for(10_001 + round);
+            sent.elapsed()
+        })
+        .collect();
+    latencies.sort();
+    eprintln!("one in flight: median {:?}, p99 {:?}", latencies[250], latencies[495]);
+
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let index = runtime.block_on(alone.handle.read_index()).unwrap();
+    assert_eq!(index, alone.applied.index.load(Ordering::Acquire));
+    alone.stop(false);
+    let log = EngineLog::open(directory.path()).unwrap();
+    assert_eq!(log.state().unwrap().last.index, 2 + 10_500);
+}
+
+/// Regression: the only voter read at once from its applied state, while a learner already showed a
+/// later entry that the voter had committed.
+#[test]
+fn sole_voter_with_a_learner_reads_at_its_commit_index() {
+    let voter = member(1, &[1], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
+    voter.wait_until("it leads alone", |handle| handle.status().role == Role::Leader && handle.status().is_alone);
+    let context = [&2u64.to_be_bytes()[..], b"learner"].concat();
+    voter.handle.queue_change(7, MembershipChange::AddLearner(2), context.into()).unwrap();
+    voter.wait_until("it is not alone", |handle| !handle.status().is_alone);
+    voter.handle.queue_proposal(1, "put".into()).unwrap();
+    voter.applied.wait_for(1);
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let index = runtime.block_on(voter.handle.read_index()).unwrap();
+    assert_eq!(index, voter.handle.status().committed, "it still decides alone, and says how far");
+    voter.stop(false);
+}
+
+#[test]
+fn single_member_restarts_with_its_log() {
+    let directory = tempfile::tempdir().unwrap();
+    for round in 0..3 {
+        let log = Arc::new(EngineLog::open(directory.path()).unwrap());
+        let alone = member(1, &[1], log, Arc::new(NoPeers));
+        alone.wait_until("it leads", |handle| handle.status().role == Role::Leader);
+        assert_eq!(alone.handle.status().term, 2 + round);
+        alone.handle.queue_proposal(1, "put".into()).unwrap();
+        alone.applied.wait_for(round + 1);
+        alone.stop(true);
+    }
+}
+
+#[test]
+fn three_members_accept_proposals_and_reads_everywhere() {
+    let (_switch, members) = cluster();
+    leader_of(&members);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    for (round, member) in (1..).zip(members.values()) {
+        for id in 0..100 {
+            member.handle.queue_proposal(id, "put".into()).unwrap();
+        }
+        members.values().for_each(|member| member.applied.wait_for(100 * round));
+        let seen = members.values().map(|member| member.applied.index.load(Ordering::Acquire)).max().unwrap();
+        for reader in members.values() {
+            let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, reader.handle.read_index()).await });
+            assert!(answer.unwrap().unwrap() >= seen);
+        }
+    }
+    members.into_values().for_each(|member| member.stop(false));
+}
+
+#[test]
+fn stopping_leader_transfers_leadership() {
+    let (switch, mut members) = cluster();
+    let leader = leader_of(&members);
+    members[&leader].handle.queue_proposal(1, "put".into()).unwrap();
+    members.values().for_each(|member| member.applied.wait_for(1));
+    let term = members[&leader].handle.status().term;
+    let started = Instant::now();
+    members.remove(&leader).unwrap().stop(true);
+    assert!(started.elapsed() < Duration::from_secs(1));
+    switch.members.lock().remove(&leader);
+    let next = leader_of(&members);
+    assert_ne!(next, leader);
+    assert_eq!(members[&next].handle.status().term, term + 1, "no election timed out in between");
+    members.into_values().for_each(|member| member.stop(false));
+}
+
+/// A log on a disk that can be stalled.
+#[derive(Default)]
+struct StallingLog {
+    log: MemoryLog,
+    is_stalled: Mutex<bool>,
+    resumed: Condvar,
+}
+
+impl StallingLog {
+    fn set_stalled(&self, is_stalled: bool) {
+        *self.is_stalled.lock() = is_stalled;
+        self.resumed.notify_all();
+    }
+}
+
+impl LogStore for StallingLog {
+    fn place(&self) -> String {
+        self.log.place()
+    }
+
+    fn state(&self) -> Result<LogState, LogFault> {
+        self.log.state()
+    }
+
+    fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
+        self.log.entries(low, high, bytes_max)
+    }
+
+    fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {
+        let mut is_stalled = self.is_stalled.lock();
+        while *is_stalled {
+            self.resumed.wait(&mut is_stalled);
+        }
+        drop(is_stalled);
+        self.log.write(writes)
+    }
+}
+
+/// Without the transfer it would lead on, because heartbeats need no disk.
+#[test]
+fn leader_with_a_stalled_disk_transfers_leadership() {
+    let switch = Arc::new(Switch::default());
+    let logs: BTreeMap<u64, _> = (1..=3).map(|id| (id, Arc::new(StallingLog::default()))).collect();
+    let members: BTreeMap<_, _> = logs
+        .iter()
+        .map(|(&id, log)| (id, member(id, &[1, 2, 3], Arc::clone(log) as _, Arc::clone(&switch) as SharedTransport)))
+        .collect();
+    for (&id, member) in &members {
+        switch.members.lock().insert(id, member.handle.clone());
+    }
+    let leader = leader_of(&members);
+    members[&leader].handle.queue_proposal(1, "put".into()).unwrap();
+    members.values().for_each(|member| member.applied.wait_for(1));
+    let term = members[&leader].handle.status().term;
+    logs[&leader].set_stalled(true);
+    members[&leader].handle.queue_proposal(2, "put".into()).unwrap();
+    // The other two members have the entry and form a quorum.
+    members.iter().filter(|(id, _)| **id != leader).for_each(|(_, member)| member.applied.wait_for(2));
+    members[&leader].wait_until("another one leads", |handle| ![0, leader].contains(&handle.status().leader));
+    assert_eq!(members[&leader].handle.status().term, term + 1, "no election timed out in between");
+    logs[&leader].set_stalled(false);
+    members[&leader].handle.queue_proposal(3, "put".into()).unwrap();
+    members.values().for_each(|member| member.applied.wait_for(3));
+    members.into_values().for_each(|member| member.stop(false));
+}
+
+#[test]
+fn proposal_without_a_leader_times_out() {
+    let lonely = member(1, &[1, 2, 3], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
+    let sent = Instant::now();
+    lonely.handle.queue_proposal(42, "put".into()).unwrap();
+    assert_eq!(lonely.dropped.recv_timeout(TIMEOUT), Ok(42));
+    assert!(sent.elapsed() >= Duration::from_millis(300));
+    let handle = lonely.handle.clone();
+    lonely.handle.queue_proposal(43, "put".into()).unwrap();
+    lonely.stop(true);
+    assert_eq!(handle.queue_proposal(44, "put".into()), Err(Unavailable::Stopped));
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    assert_eq!(runtime.block_on(handle.read_index()), Err(ReadError::Stopped));
+}
+
+#[test]
+fn failed_log_write_stops_the_member_with_a_reason() {
+    let log = Arc::new(MemoryLog::default());
+    let alone = member(1, &[1], Arc::clone(&log) as Arc<dyn LogStore>, Arc::new(NoPeers));
+    alone.wait_until("it leads", |handle| handle.status().role == Role::Leader);
+    alone.applied.wait_for(0);
+    log.fail_writes();
+    alone.handle.queue_proposal(1, "put".into()).unwrap();
+    let fault = alone.faults.recv_timeout(TIMEOUT).unwrap();
+    assert!(fault.contains("raft log in memory"), "{fault}");
+    assert_eq!(*alone.applied.count.lock(), 0, "nothing is acknowledged");
+    assert_eq!(alone.handle.queue_proposal(2, "put".into()), Err(Unavailable::Stopped));
+    alone.stop(false);
+}
+
+#[test]
+fn invalid_peer_message_is_dropped() {
+    let alone = member(1, &[1], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
+    alone.handle.deliver(vec![wire::Message { r#type: 77, to: 1, from: 2, ..Default::default() }]);
+    alone.handle.queue_proposal(1, "put".into()).unwrap();
+    alone.applied.wait_for(1);
+    alone.stop(false);
+}
+
+/// A writer that makes each write durable at once.
+struct ImmediateWriter {
+    log: Arc<dyn LogStore>,
+    persisted: Persisted,
+}
+
+impl GroupWriter for ImmediateWriter {
+    fn write(&mut self, write: LogWrite) {
+        let number = write.number;
+        (self.persisted)(self.log.write(&[write]).map(|()| number));
+    }
+}
+
+const APPEND_RESPONSE: i32 = 4;
+const VOTE_RESPONSE: i32 = 6;
+const TIMEOUT_NOW: i32 = 14;
+
+/// Records the messages sent.
+#[derive(Default)]
+struct SentMessages(Mutex<Vec<wire::Message>>);
+
+impl Transport for SentMessages {
+    fn send(&self, messages: Vec<wire::Message>) {
+        self.0.lock().extend(messages);
+    }
+
+    fn set_peers(&self, _: Vec<(u64, Vec<String>)>) {}
+
+    fn active_since(&self, _: u64) -> Option<Instant> {
+        None
+    }
+
+    fn version_of(&self, _: u64) -> Option<String> {
+        None
+    }
+}
+
+/// Member 1 of two. The test steps it and plays the other member.
+struct Stepped {
+    handle: NodeHandle,
+    raft: NodeLoop,
+    tasks: Receiver<ApplyTask>,
+    sent: Arc<SentMessages>,
+    configuration: Configuration,
+}
+
+impl Stepped {
+    fn new() -> Self {
+        let log: Arc<dyn LogStore> = Arc::new(MemoryLog::default());
+        bootstrap(&*log, [1, 2].map(|id: u64| (id, Bytes::copy_from_slice(&id.to_be_bytes()))).to_vec()).unwrap();
+        let (tasks_in, tasks) = unbounded();
+        let sent = Arc::new(SentMessages::default());
+        let wiring = Wiring {
+            metrics: Arc::new(crate::core::server::metrics::Metrics::new(&[], false)),
+            apply: Box::new(move |task| drop(tasks_in.send(task))),
+            transport: Arc::clone(&sent) as _,
+            dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),
+            snapshot_refused: Box::new(|index| panic!("state of {index} refused")),
+            start_writer: {
+                let log = Arc::clone(&log);
+                Box::new(move |persisted| Ok(Box::new(ImmediateWriter { log: Arc::clone(&log), persisted })))
+            },
+            clock: Clock::System,
+        };
+        let mut options = options(1, Duration::from_secs(3600));
+        options.node.pre_vote = false;
+        options.request_timeout = Duration::from_secs(3600);
+        let (handle, mut raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
+        raft.begin().unwrap();
+        let mut configuration = AppliedState::default().configuration;
+        for index in [1, 2] {
+            configuration = configuration.after(MembershipChange::AddVoter(index));
+            handle.progress(Progress::ConfChange { index, accepted: true, configuration: configuration.clone() });
+        }
+        let mut stepped = Self { handle, raft, tasks, sent, configuration };
+        stepped.settle();
+        stepped.applied(2);
+        stepped
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..10 {
+            self.raft.turn_now().unwrap();
+        }
+        self.tasks.try_iter().for_each(drop);
+    }
+
+    fn applied(&mut self, index: u64) {
+        self.handle.progress(Progress::Applied(index));
+        self.settle();
+    }
+
+    /// Delivers a message from the other member.
+    fn receive(&mut self, message: wire::Message) {
+        self.handle.deliver(vec![wire::Message { from: 2, to: 1, ..message }]);
+        self.settle();
+    }
+
+    fn lead(&mut self) {
+        self.receive(wire::Message { r#type: TIMEOUT_NOW, term: 1, ..Default::default() });
+        self.receive(wire::Message { r#type: VOTE_RESPONSE, term: 2, ..Default::default() });
+        assert_eq!(self.handle.status().role, Role::Leader);
+        self.acknowledge(3);
+        self.applied(3);
+    }
+
+    /// Acknowledges the log up to this index for the other member.
+    fn acknowledge(&mut self, index: u64) {
+        self.receive(wire::Message { r#type: APPEND_RESPONSE, term: 2, index, ..Default::default() });
+    }
+}
+
+/// Regression: one of two voters was removed after it had shown entries that follow the removal.
+/// The other one then read at once from its older applied state.
+#[test]
+fn last_member_applies_committed_entries_before_it_reads_locally() {
+    let mut voter = Stepped::new();
+    voter.lead();
+    voter.handle.queue_change(7, MembershipChange::Remove(2), Bytes::new()).unwrap();
+    voter.settle();
+    voter.handle.queue_proposal(8, "shown".into()).unwrap();
+    voter.settle();
+    voter.acknowledge(5);
+    assert_eq!(voter.handle.status().committed, 5);
+
+    let configuration = voter.configuration.after(MembershipChange::Remove(2));
+    voter.handle.progress(Progress::ConfChange { index: 4, accepted: true, configuration });
+    voter.applied(4);
+    assert!(!voter.handle.status().is_alone, "the other one may have shown entry 5");
+    voter.applied(5);
+    assert!(voter.handle.status().is_alone);
+}
+
+/// Proposals that together exceed the limit for uncommitted entries.
+fn large_puts() -> Vec<Bytes> {
+    let put = |id| {
+        let put = PutRequest { key: "k".into(), value: vec![7; 700_000].into(), ..PutRequest::default() };
+        Proposal { id, author: Author::default(), command: Command::Put(put) }.encode()
+    };
+    (1..=64).map(put).collect()
+}
+
+/// Regression: these proposals were dropped, and the followers' clients waited until they timed
+/// out.
+#[test]
+fn forwarded_proposals_wait_while_the_leader_is_full() {
+    let mut leader = Stepped::new();
+    leader.lead();
+    for data in large_puts() {
+        let entries = vec![wire::Entry { data, ..Default::default() }];
+        leader.receive(wire::Message { r#type: message_type::PROPOSE, entries, ..Default::default() });
+    }
+    let mut last = leader.handle.status().last_index;
+    assert!(last < 3 + 64, "the leader has taken all at once: {last}");
+    while last < 3 + 64 {
+        leader.acknowledge(last);
+        leader.applied(last);
+        let next = leader.handle.status().last_index;
+        assert!(next > last, "what was committed makes room");
+        last = next;
+    }
+}
+
+#[test]
+fn follower_forwards_within_the_leaders_capacity() {
+    let mut follower = Stepped::new();
+    follower.receive(wire::Message { r#type: message_type::HEARTBEAT, term: 5, ..Default::default() });
+    for (id, data) in (1..).zip(large_puts()) {
+        follower.handle.queue_proposal(id, data).unwrap();
+    }
+    follower.settle();
+    let mut last = (2, 1);
+    while last.0 < 2 + 64 {
+        let sent = std::mem::take(&mut *follower.sent.0.lock());
+        let passed_on = sent.into_iter().filter(|message| message.r#type == message_type::PROPOSE);
+        let data: Vec<Bytes> = passed_on.flat_map(|message| message.entries).map(|entry| entry.data).collect();
+        let bytes: usize = data.iter().map(Bytes::len).sum();
+        assert!(!data.is_empty() && bytes <= FORWARDED_BYTES_MAX, "{bytes} bytes are passed on");
+        let entries = (last.0 + 1..).zip(data).map(|(index, data)| wire::Entry { index, term: 5, data, ..Default::default() });
+        let entries: Vec<_> = entries.collect();
+        let (index, log_term) = last;
+        last = (index + entries.len() as u64, 5);
+        let append =
+            wire::Message { r#type: message_type::APPEND, term: 5, index, log_term, commit: last.0, ..Default::default() };
+        follower.receive(wire::Message { entries, ..append });
+        follower.applied(last.0);
+    }
+}

@@ -1,0 +1,188 @@
+//! Handles requests and messages from other members, and reports of the links.
+
+use std::sync::Arc;
+
+use prost::Message;
+use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
+
+use crate::core::{
+    limits::SERVER_VERSION,
+    peer::{
+        DirectoryMismatch, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
+        SnapshotTransferEvent,
+    },
+    server::{
+        ChangeError, ReceivedSnapshots, RemovalConfirmations, ServerHandle, Unavailable, corruption::Comparison,
+        members::directory_conflicts::DirectoryConflicts,
+    },
+    state::{alarm::AlarmKind, apply::Command, refusal::Refusal},
+};
+
+/// Handles what other members send.
+pub struct PeerHandler {
+    pub server: ServerHandle,
+    pub received: Arc<ReceivedSnapshots>,
+    pub removal: RemovalConfirmations,
+    pub directory_conflicts: DirectoryConflicts,
+}
+
+impl Inbound for PeerHandler {
+    fn deliver(&self, mut messages: Vec<wire::Message>) {
+        let members = self.server.state().members.read();
+        messages.retain(|message| !members.is_removed(message.from));
+        drop(members);
+        for batch in messages.chunk_by(|a, b| a.from == b.from) {
+            self.link_event(batch[0].from, LinkEvent::Received { bytes: batch.iter().map(Message::encoded_len).sum() });
+        }
+        self.server.node().deliver(messages);
+    }
+
+    fn is_removed(&self, member: u64) -> bool {
+        self.server.state().members.read().is_removed(member)
+    }
+
+    fn votes(&self) -> bool {
+        !self.server.is_learner()
+    }
+
+    fn removal_reported(&self, by: u64, by_voter: bool) {
+        self.removal.confirm(by, by_voter, &self.server.state().members.read(), self.server.clock().now());
+    }
+
+    fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
+        let Err(disagreement) = verdict else { return self.directory_conflicts.agrees(member) };
+        let must_stop = {
+            let members = self.server.state().members.read();
+            let own = self.server.identity().member_id;
+            self.directory_conflicts.disagrees(member, disagreement.knew_this_member, own, &members)
+        };
+        if let Some(reason) = must_stop {
+            self.server.report_fault(reason);
+        }
+    }
+
+    fn unreachable(&self, member: u64) {
+        self.link_event(member, LinkEvent::SendFailed);
+        self.server.node().unreachable(member);
+    }
+
+    fn link_event(&self, member: u64, event: LinkEvent) {
+        // A caller can claim any id. Only those of members become labels.
+        if self.server.state().members.read().get(member).is_some() {
+            self.server.metrics().link_event(self.server.identity().member_id, member, event);
+        }
+    }
+
+    fn snapshot_sent(&self, member: u64, ok: bool) {
+        self.server.node().snapshot_sent(member, ok);
+    }
+
+    fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
+        self.server.metrics().snapshot_transfer(member, moves);
+    }
+
+    fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
+        let sink = self.received.begin(header, self.server.node().clone())?;
+        Some(Box::new(MeasuredSink { sink, server: self.server.clone() }))
+    }
+
+    fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+        let server = self.server.clone();
+        Box::pin(
+            async move { server.renew_leases_here(&ids).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader)) },
+        )
+    }
+
+    fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
+        let server = self.server.clone();
+        Box::pin(async move {
+            server.lease_time_left_here(id, keys).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader))
+        })
+    }
+
+    fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+        use wire::PromoteVerdict as Verdict;
+        let server = self.server.clone();
+        Box::pin(async move {
+            Ok(match server.promote_member_here(id).await {
+                Ok(()) => Verdict::Promoted,
+                Err(ChangeError::NotLeader) => Verdict::NotLeader,
+                Err(ChangeError::LearnerNotReady) => Verdict::LearnerNotReady,
+                Err(ChangeError::Refused(Refusal::MemberNotLearner)) => Verdict::MemberNotLearner,
+                Err(ChangeError::Refused(Refusal::NotEnoughStarted)) => Verdict::NotEnoughStarted,
+                Err(ChangeError::Refused(Refusal::MemberNotFound)) => Verdict::MemberNotFound,
+                Err(ChangeError::Unavailable(error)) => return Err(status(error)),
+                Err(error @ (ChangeError::Refused(_) | ChangeError::Unhealthy)) => {
+                    return Err(tonic::Status::unavailable(error.to_string()));
+                }
+            })
+        })
+    }
+
+    fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        let server = self.server.clone();
+        Box::pin(async move { server.hash_here(scope).await })
+    }
+
+    fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool> {
+        let server = self.server.clone();
+        Box::pin(async move {
+            let has = |kind, member| server.state().alarms.read().has(kind, member);
+            server.linearizable().await.map_err(status)?;
+            if !matches!(step, RepairStep::Report) || !has(AlarmKind::Damaged, member) {
+                let action = if matches!(step, RepairStep::Finish) { AlarmAction::Deactivate } else { AlarmAction::Activate };
+                let outcome = server.propose(Command::Alarm(AlarmKind::Damaged.request(action, member))).await.map_err(status)?;
+                outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
+            }
+            if let RepairStep::Fetch(link) = step {
+                // Two wrong copies would outvote the right one.
+                if !(Comparison { server: server.clone(), link }).is_confirmed().await {
+                    return Err(tonic::Status::unavailable("no quorum has the same data as this member"));
+                }
+                server.flush_applied().await.map_err(status)?;
+            }
+            Ok(has(AlarmKind::RepairRequested, member))
+        })
+    }
+
+    fn cluster(&self, member: u64) -> wire::ClusterAnswer {
+        let known = self.server.state().members.read();
+        let members = known.iter().map(|member| wire::ClusterMember {
+            id: member.id,
+            name: member.name.clone(),
+            peer_urls: member.peer_urls.clone(),
+            client_urls: member.client_urls.clone(),
+            is_learner: member.is_learner,
+        });
+        wire::ClusterAnswer {
+            cluster_id: self.server.identity().cluster_id,
+            members: members.collect(),
+            was_removed: known.is_removed(member),
+            cluster_version: known.cluster_version().unwrap_or_default().to_owned(),
+            server_version: SERVER_VERSION.to_owned(),
+            term: self.server.applied_term(),
+        }
+    }
+}
+
+/// Measures the last sync of a received snapshot.
+struct MeasuredSink {
+    sink: Box<dyn SnapshotSink>,
+    server: ServerHandle,
+}
+
+impl SnapshotSink for MeasuredSink {
+    fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
+        self.sink.rows(table, rows)
+    }
+
+    fn finish(self: Box<Self>) -> Result<u64, String> {
+        let _timer = self.server.metrics().snap_db_fsync_duration.start_timer();
+        self.sink.finish()
+    }
+}
+
+/// The calling member retries with the current leader.
+fn status(error: Unavailable) -> tonic::Status {
+    tonic::Status::unavailable(error.to_string())
+}

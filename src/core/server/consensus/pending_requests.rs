@@ -1,0 +1,220 @@
+//! Requests that wait for the outcome of their proposal.
+//!
+//! Proposal ids are consecutive, so the requests are kept in a queue indexed by id. The oldest are
+//! at the front, where expired ones are found without a timer for each request.
+
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::core::{
+    server::{
+        Unavailable,
+        admission::{response_budget::BudgetCharge, write_admission::WritePermit},
+    },
+    state::{apply::Reply, refusal::Refusal},
+};
+
+/// The outcome of a request.
+pub type Outcome = Result<Result<Reply, Refusal>, Unavailable>;
+
+/// What a waiting request receives.
+pub struct Delivery {
+    pub outcome: Outcome,
+    /// Counts the reply in the response budget until the request has received it.
+    pub charge: Option<BudgetCharge>,
+    /// When the entry was committed, and when the apply thread began and finished it.
+    pub times: Option<[Instant; 3]>,
+}
+
+impl From<Outcome> for Delivery {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, charge: None, times: None }
+    }
+}
+
+struct PendingRequest {
+    reply: oneshot::Sender<Delivery>,
+    deadline: Instant,
+    /// Kept here, because the proposal continues even if its client disconnects.
+    permit: Option<WritePermit>,
+}
+
+/// Requests that wait for their proposal to be applied here. Admission limits their number.
+pub struct PendingRequests {
+    queue: Mutex<Queue>,
+    timeout: Duration,
+}
+
+struct Queue {
+    /// Id of the first slot.
+    base: u64,
+    slots: VecDeque<Option<PendingRequest>>,
+    waiting: usize,
+    closed: bool,
+}
+
+impl PendingRequests {
+    /// Ids start after `first`, which must differ between all members and all their starts: see
+    /// [`first_proposal_id`].
+    pub fn new(first: u64, timeout: Duration) -> Self {
+        Self { queue: Mutex::new(Queue { base: first + 1, slots: VecDeque::new(), waiting: 0, closed: false }), timeout }
+    }
+
+    /// Registers a request and returns its proposal id. `None` after [`Self::close`]: the request
+    /// must not be proposed.
+    pub fn add(&self, now: Instant, permit: Option<WritePermit>) -> Option<(u64, oneshot::Receiver<Delivery>)> {
+        let (reply, receiver) = oneshot::channel();
+        let mut queue = self.queue.lock();
+        if queue.closed {
+            return None;
+        }
+        let id = queue.base + queue.slots.len() as u64;
+        queue.slots.push_back(Some(PendingRequest { reply, deadline: now + self.timeout, permit }));
+        queue.waiting += 1;
+        Some((id, receiver))
+    }
+
+    /// Whether a request waits for this proposal and its client is still connected.
+    pub fn has(&self, id: u64) -> bool {
+        let queue = self.queue.lock();
+        let at = id.checked_sub(queue.base).and_then(|at| usize::try_from(at).ok());
+        let waiter = at.and_then(|at| queue.slots.get(at)?.as_ref());
+        waiter.is_some_and(|waiter| !waiter.reply.is_closed())
+    }
+
+    /// Delivers outcomes. Ids without a waiting request are ignored.
+    pub fn answer(&self, outcomes: impl Iterator<Item = (u64, Outcome)>) {
+        self.deliver(outcomes.map(|(id, outcome)| (id, outcome.into())));
+    }
+
+    /// As [`Self::answer`], with charges to the response budget.
+    pub fn deliver(&self, outcomes: impl Iterator<Item = (u64, Delivery)>) {
+        let mut ready = Vec::with_capacity(outcomes.size_hint().0);
+        let mut queue = self.queue.lock();
+        for (id, outcome) in outcomes {
+            if let Some(waiter) = queue.take(id) {
+                ready.push((waiter.reply, outcome));
+            }
+        }
+        drop(queue);
+        for (reply, outcome) in ready {
+            // The client may be gone. Its write has happened all the same.
+            let _ = reply.send(outcome);
+        }
+    }
+
+    /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader, and
+    /// must not block new writes until they time out.
+    pub fn leader_changed(&self) {
+        self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
+    }
+
+    /// Ends requests whose deadline has passed.
+    pub fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
+        let mut late = Vec::new();
+        let mut queue = self.queue.lock();
+        while queue.slots.front().is_some_and(|slot| slot.as_ref().is_none_or(|waiter| waiter.deadline <= now)) {
+            let id = queue.base;
+            late.extend(queue.take(id));
+        }
+        drop(queue);
+        for waiter in late {
+            let _ = waiter.reply.send(Err(error()).into());
+        }
+    }
+
+    /// Ends all requests and refuses new ones, because the member stops. Their proposals may still
+    /// be applied.
+    pub fn close(&self) {
+        let mut queue = self.queue.lock();
+        let slots = std::mem::take(&mut queue.slots);
+        queue.waiting = 0;
+        queue.closed = true;
+        drop(queue);
+        for waiter in slots.into_iter().flatten() {
+            let _ = waiter.reply.send(Err(Unavailable::StoppedInProgress).into());
+        }
+    }
+
+    /// Number of waiting requests.
+    pub fn len(&self) -> usize {
+        self.queue.lock().waiting
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+}
+
+impl Queue {
+    fn take(&mut self, id: u64) -> Option<PendingRequest> {
+        let at = usize::try_from(id.checked_sub(self.base)?).ok()?;
+        let waiter = self.slots.get_mut(at)?.take();
+        self.waiting -= usize::from(waiter.is_some());
+        while matches!(self.slots.front(), Some(None)) {
+            self.slots.pop_front();
+            self.base += 1;
+        }
+        waiter
+    }
+}
+
+/// Returns a start for proposal ids that differs from those of other members and earlier starts.
+/// From the highest bits: 2 bytes of the member id, 5 bytes of the wall clock in milliseconds, 1
+/// byte for counting.
+pub fn first_proposal_id(member_id: u64, unix_millis: u64) -> u64 {
+    (member_id & 0xffff) << 48 | (unix_millis & 0xff_ffff_ffff) << 8
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_request_gets_its_own_outcome_once() {
+        let pending_requests = PendingRequests::new(100, Duration::from_secs(7));
+        let now = Instant::now();
+        let (a, mut got_a) = pending_requests.add(now, None).unwrap();
+        let (b, mut got_b) = pending_requests.add(now, None).unwrap();
+        assert_eq!((a, b), (101, 102));
+        pending_requests
+            .answer([(b, Ok(Ok(Reply::Done))), (b, Err(Unavailable::Timeout)), (7, Err(Unavailable::Timeout))].into_iter());
+        assert!(!pending_requests.has(b) && pending_requests.has(a));
+        assert_eq!(got_b.try_recv().unwrap().outcome, Ok(Ok(Reply::Done)));
+        assert!(got_a.try_recv().is_err());
+        pending_requests.expire(now + Duration::from_secs(8), || Unavailable::Timeout);
+        assert_eq!(got_a.try_recv().unwrap().outcome, Err(Unavailable::Timeout));
+        assert!(pending_requests.is_empty());
+        let (c, got_c) = pending_requests.add(now, None).unwrap();
+        assert_eq!(c, 103);
+        assert!(pending_requests.has(c) && !pending_requests.has(c + 1) && !pending_requests.has(7));
+        drop(got_c);
+        assert!(!pending_requests.has(c), "its client has gone");
+    }
+
+    #[test]
+    fn capacity_is_kept_after_a_disconnect_and_freed_by_a_new_leader() {
+        let capacity = std::sync::Arc::new(tokio::sync::Semaphore::new(1));
+        let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
+        drop(pending_requests.add(Instant::now(), capacity.clone().try_acquire_owned().ok()));
+        assert_eq!(capacity.available_permits(), 0);
+        pending_requests.leader_changed();
+        assert_eq!(capacity.available_permits(), 1);
+    }
+
+    #[test]
+    fn closing_ends_all_requests_and_refuses_new_ones() {
+        let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
+        let now = Instant::now();
+        let (_, mut got) = pending_requests.add(now, None).unwrap();
+        pending_requests.close();
+        assert_eq!(got.try_recv().unwrap().outcome, Err(Unavailable::StoppedInProgress));
+        assert!(pending_requests.is_empty());
+        assert!(pending_requests.add(now, None).is_none());
+    }
+}

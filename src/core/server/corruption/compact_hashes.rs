@@ -1,0 +1,179 @@
+//! Hashes of the history at each compaction, used to compare members.
+//!
+//! Like etcd, a member keeps the hashes of its last ten compactions and answers HashKV for these
+//! revisions from them. So members can be compared at a revision that all of them have compacted.
+//!
+//! Such a hash reads all data. So a large database computes it only after enough revisions. At the
+//! compactions in between it hashes the compacted changes, which HashKV does not use.
+//!
+//! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
+//! that compaction waits for the hash, because changes under an open view would make the file grow.
+
+use std::{collections::VecDeque, io, sync::Arc};
+
+use crossbeam_channel::{Receiver, Sender, TrySendError};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::core::{
+    server::{FlushSignal, SweepProgress},
+    state::mvcc::{View, hash_changes_in, hash_view},
+    storage::backend::{Backend, BackendError, Pin},
+};
+
+/// Number of hashes kept. Source: etcd.
+const HASHES_MAX: usize = 10;
+
+/// Up to this size, each compaction hashes all data.
+const SMALL_BYTES: u64 = 128 << 20;
+/// Above it, this many bytes are hashed per revision on average.
+const BYTES_PER_REVISION: u64 = 4096;
+/// Takes the place of the compact revision for a hash of changes. So it is never compared with a hash
+/// of all data.
+const CHANGES_ONLY: i64 = i64::MIN;
+
+struct Hash {
+    revision: i64,
+    compact_revision: i64,
+    /// `None` until it is computed.
+    value: watch::Receiver<Option<u32>>,
+}
+
+struct Job {
+    view: View,
+    /// Keeps long keys from being deleted by other sweeps while this job waits.
+    _pin: Pin,
+    compact_revision: i64,
+    is_full: bool,
+    value: watch::Sender<Option<u32>>,
+    /// Must be the last field: it is dropped after the view is closed.
+    _sweep: SweepOnDrop,
+}
+
+/// Allows the sweep below a revision when dropped.
+struct SweepOnDrop {
+    sweep: Arc<SweepProgress>,
+    flush: FlushSignal,
+    revision: i64,
+}
+
+impl Drop for SweepOnDrop {
+    fn drop(&mut self) {
+        self.sweep.compacted(self.revision);
+        self.flush.now();
+    }
+}
+
+/// The hashes of the last compactions.
+pub struct CompactHashes {
+    hashes: Mutex<VecDeque<Hash>>,
+    jobs: Sender<Job>,
+    sweep: Arc<SweepProgress>,
+    flush: FlushSignal,
+}
+
+/// The queue of hashes to compute.
+pub struct HashJobs(Receiver<Job>);
+
+impl HashJobs {
+    /// Computes hashes on a new thread, which ends with the [`CompactHashes`]. `on_fault` is called
+    /// if the backend cannot be read.
+    ///
+    /// # Errors
+    /// The system's error if it cannot start a thread.
+    pub fn spawn(self, on_fault: impl Fn(String) + Send + 'static) -> io::Result<()> {
+        let thread = std::thread::Builder::new().name("hash".into());
+        thread.spawn(move || self.0.iter().for_each(|job| job.run().unwrap_or_else(|error| on_fault(error.to_string()))))?;
+        Ok(())
+    }
+
+    /// Whether a job is queued.
+    pub fn has_work(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    /// Computes the next hash, if any. Returns whether there was one.
+    ///
+    /// # Errors
+    /// When the backend cannot be read.
+    pub fn step(&self) -> Result<bool, BackendError> {
+        self.0.try_recv().map_or(Ok(false), |job| job.run().map(|()| true))
+    }
+}
+
+impl Job {
+    fn run(self) -> Result<(), BackendError> {
+        let hash = if self.is_full { hash_view } else { hash_changes_in }(&self.view, self.compact_revision)?;
+        // No request may be waiting for it any more.
+        let _ = self.value.send(Some(hash));
+        Ok(())
+    }
+}
+
+impl CompactHashes {
+    /// Returns an empty store of hashes and its job queue.
+    pub fn new(sweep: Arc<SweepProgress>, flush: FlushSignal) -> (Self, HashJobs) {
+        // As many jobs as hashes are kept. Compactions beyond that get no hash.
+        let (jobs, queue) = crossbeam_channel::bounded::<Job>(HASHES_MAX);
+        (Self { hashes: Mutex::default(), jobs, sweep, flush }, HashJobs(queue))
+    }
+
+    /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
+    /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
+    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64) {
+        let sweep_on_drop = SweepOnDrop { sweep: Arc::clone(&self.sweep), flush: self.flush.clone(), revision };
+        let state = backend.state();
+        let pin = state.long.pin();
+        let view = View::new(state, revision);
+        if let Err(error) = view.disk() {
+            tracing::warn!(%error, revision, "no hash of a compacted revision");
+            return;
+        }
+        let is_full = is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let (value, computed) = watch::channel(None);
+        match self.jobs.try_send(Job { view, _pin: pin, compact_revision: previous, is_full, value, _sweep: sweep_on_drop }) {
+            Ok(()) => {}
+            Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
+        }
+        let mut hashes = self.hashes.lock();
+        hashes.push_back(Hash { revision, compact_revision: if is_full { previous } else { CHANGES_ONLY }, value: computed });
+        if hashes.len() > HASHES_MAX {
+            hashes.pop_front();
+        }
+    }
+
+    /// Like [`Self::get`], but only for a hash of all data.
+    pub async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
+        self.get(revision).await.filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)
+    }
+
+    /// Returns the hash made by the compaction at exactly `revision`, and the compact revision
+    /// before it.
+    pub async fn get(&self, revision: i64) -> Option<(u32, i64)> {
+        let (mut value, compact_revision) = {
+            let hashes = self.hashes.lock();
+            let hash = hashes.iter().find(|hash| hash.revision == revision)?;
+            (hash.value.clone(), hash.compact_revision)
+        };
+        // An error means that the thread has ended because the member stops.
+        let computed = value.wait_for(Option::is_some).await.ok()?;
+        computed.map(|hash| (hash, compact_revision))
+    }
+}
+
+/// Periods are powers of two, so that members with different sizes have common ones.
+fn is_full_hash_due(bytes: u64, previous: i64, revision: i64) -> bool {
+    let period = (bytes / BYTES_PER_REVISION).next_power_of_two().cast_signed();
+    bytes <= SMALL_BYTES || previous.div_euclid(period) != revision.div_euclid(period)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn larger_databases_hash_all_data_less_often() {
+        let hashes = |bytes| (0..1000).filter(|at| is_full_hash_due(bytes, at * 10_000, (at + 1) * 10_000)).count();
+        assert_eq!([1 << 20, 1 << 30, 8 << 30].map(hashes), [1000, 38, 4]);
+    }
+}

@@ -1,0 +1,158 @@
+//! Automatic compaction on the leader, by time or by number of revisions.
+
+use std::{collections::VecDeque, time::Duration};
+
+use quorate_proto::etcdserverpb::CompactionRequest;
+
+use crate::core::{
+    clock::Ticker,
+    config::AutoCompaction,
+    server::ServerHandle,
+    state::{apply::Command, refusal::Refusal},
+};
+
+/// How often the number of revisions is checked. Source: etcd.
+const REVISION_INTERVAL: Duration = Duration::from_secs(300);
+/// Samples between two compactions. Source: etcd.
+const SAMPLES_PER_INTERVAL: u32 = 10;
+
+/// Compacts as configured. It never returns. Other members sample revisions too, but only the
+/// leader compacts.
+///
+/// By time, as in etcd 3.7: the revision is sampled every `min(period, 1 h) / 10`. The first
+/// compaction happens after `period`, the next ones every `min(period, 1 h)`. Each compacts to the
+/// revision sampled `period` ago.
+pub async fn run_auto_compaction(server: ServerHandle, mode: AutoCompaction) {
+    match mode {
+        AutoCompaction::Periodic(period) => by_time(server, period).await,
+        AutoCompaction::Revision(keep) => by_revision(server, keep).await,
+    }
+}
+
+async fn by_time(server: ServerHandle, period: Duration) {
+    let interval = period.min(Duration::from_secs(3600));
+    let sample = (interval / SAMPLES_PER_INTERVAL).max(Duration::from_millis(1));
+    let samples_kept = (period.as_nanos() / sample.as_nanos()).clamp(1, 1_000_000) as usize;
+    let mut ticks = ticker(&server, sample).await;
+    let mut seen = VecDeque::new();
+    let mut last = 0;
+    let mut samples_until_next = samples_kept;
+    loop {
+        ticks.tick().await;
+        seen.push_back(server.store().current_revision());
+        if seen.len() > samples_kept {
+            seen.pop_front();
+        }
+        samples_until_next = samples_until_next.saturating_sub(1);
+        if samples_until_next > 0 || !server.is_leader() {
+            continue;
+        }
+        let Some(&target) = seen.front() else { continue };
+        if target == last || compact(&server, target).await {
+            last = target;
+            samples_until_next = SAMPLES_PER_INTERVAL as usize;
+        }
+    }
+}
+
+async fn by_revision(server: ServerHandle, keep: i64) {
+    let mut ticks = ticker(&server, REVISION_INTERVAL).await;
+    let mut last = 0;
+    loop {
+        ticks.tick().await;
+        let target = server.store().current_revision() - keep;
+        if server.is_leader() && target > 0 && target != last && compact(&server, target).await {
+            last = target;
+        }
+    }
+}
+
+/// Returns a ticker whose first tick is after one period.
+async fn ticker(server: &ServerHandle, period: Duration) -> Ticker {
+    let mut ticks = server.clock().ticker(period);
+    ticks.tick().await;
+    ticks
+}
+
+/// Returns whether history below `revision` is compacted. A failed compaction is retried at the
+/// next sample.
+async fn compact(server: &ServerHandle, revision: i64) -> bool {
+    match server.propose(Command::Compact(CompactionRequest { revision, physical: false })).await {
+        Ok(Ok(_)) => {
+            tracing::info!(revision, "completed auto compaction");
+            true
+        }
+        Ok(Err(Refusal::Compacted)) => true,
+        Ok(Err(refusal)) => {
+            tracing::warn!(revision, %refusal, "failed auto compaction");
+            false
+        }
+        Err(error) => {
+            tracing::warn!(revision, %error, "failed auto compaction");
+            false
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::core::{
+        clock::{self, Clock, SimulatedClock},
+        server::{background_jobs::tests::isolated_server_with, consensus::mailbox::Inbox},
+        state::{
+            apply::{Proposal, Reply},
+            mvcc::{WriteTxn, WriterDisk},
+        },
+    };
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    /// Runs the compactor on a leader that writes one revision each minute: revision 2 in the first
+    /// minute, 3 in the second. Returns the minute and the revision of each compaction.
+    fn compactions(mode: AutoCompaction, minutes: u32) -> Vec<(u32, i64)> {
+        let start = clock::now();
+        let simulated = Arc::new(SimulatedClock::new(start, 0));
+        let server = isolated_server_with(MINUTE, Clock::Simulated(Arc::clone(&simulated)));
+        let mut running = Box::pin(run_auto_compaction(server.clone(), mode));
+        let mut run = || assert!(running.as_mut().now_or_never().is_none(), "it never ends");
+        run();
+        let (mut disk, mut done) = (WriterDisk::default(), Vec::new());
+        for minute in 1..=minutes {
+            let mut txn = WriteTxn::begin(server.store(), &mut disk);
+            txn.put(&"k".into(), b"v", 0, None);
+            txn.end();
+            simulated.set(start + minute * MINUTE, 0);
+            run();
+            let mut inbox = Inbox::default();
+            server.node().mailbox.take_now(&mut inbox);
+            for data in inbox.proposals {
+                let Proposal { id, command: Command::Compact(request), .. } = Proposal::decode(data).unwrap() else {
+                    panic!("it only compacts");
+                };
+                done.push((minute, request.revision));
+                let reply = Reply::Compacted { revision: server.store().current_revision() };
+                server.pending_requests().answer(std::iter::once((id, Ok(Ok(reply)))));
+                run();
+            }
+        }
+        done
+    }
+
+    #[test]
+    fn compaction_by_revision_keeps_the_newest_revisions() {
+        assert_eq!(compactions(AutoCompaction::Revision(10), 20), [(10, 1), (15, 6), (20, 11)]);
+    }
+
+    /// Samples are taken every 6 minutes, the first one at revision 7.
+    #[test]
+    fn compaction_by_time_keeps_the_history_of_the_period() {
+        let hours = |hours: u32| AutoCompaction::Periodic(60 * hours * MINUTE);
+        assert_eq!(compactions(hours(1), 120), [(60, 7), (120, 67)]);
+        assert_eq!(compactions(hours(10), 660), [(600, 7), (660, 67)]);
+    }
+}

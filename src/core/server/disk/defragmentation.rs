@@ -1,0 +1,99 @@
+//! Defragmentation: copies the state to a new file with full pages, which then replaces the old one.
+//!
+//! The flush thread copies in steps between its flushes, so requests never wait for it. A crash
+//! before the end leaves the old file in use.
+
+use std::{io, path::PathBuf, sync::Arc};
+
+use crate::core::{
+    server::BackendFiles,
+    storage::backend::{BackendError, Batch, Durable, StoreCopy},
+};
+
+/// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
+pub const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
+
+/// Why a file was not defragmented.
+#[derive(Debug, thiserror::Error)]
+pub enum DefragmentError {
+    #[error("not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} are available")]
+    NoSpace { needed: u64, usable: u64 },
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+}
+
+/// A defragmentation in progress. Dropping it removes the copy.
+pub struct Defragmentation {
+    source: Arc<dyn Durable>,
+    copy: StoreCopy,
+    file: NewStateFile,
+}
+
+/// A state file that is removed unless it is installed.
+pub struct NewStateFile {
+    files: Arc<dyn BackendFiles>,
+    path: PathBuf,
+    is_kept: bool,
+}
+
+impl NewStateFile {
+    /// Creates an empty file and opens it.
+    pub fn create(files: Arc<dyn BackendFiles>) -> Result<(Self, Arc<dyn Durable>), BackendError> {
+        let file = Self { path: files.new_path(), files, is_kept: false };
+        let opened = file.files.open(&file.path)?;
+        Ok((file, opened))
+    }
+
+    /// Puts the file in use. After an error, it is unknown which file a restart uses.
+    pub fn install(mut self) -> Result<(), BackendError> {
+        self.is_kept = true;
+        self.files
+            .install(&self.path)
+            .map_err(|error| BackendError::Io { path: self.path.display().to_string(), source: io::Error::other(error) })
+    }
+}
+
+impl Drop for NewStateFile {
+    fn drop(&mut self) {
+        if !self.is_kept {
+            self.files.remove(&self.path);
+        }
+    }
+}
+
+impl Defragmentation {
+    /// Checks the disk space and creates the new file.
+    pub fn begin(source: Arc<dyn Durable>, files: Arc<dyn BackendFiles>) -> Result<Self, DefragmentError> {
+        check_space(&*files, source.sizes()?.in_use)?;
+        let (file, target) = NewStateFile::create(files)?;
+        Ok(Self { source, copy: StoreCopy::new(target), file })
+    }
+
+    pub fn source(&self) -> &Arc<dyn Durable> {
+        &self.source
+    }
+
+    /// See [`StoreCopy::wrap`].
+    pub fn wrap<'a>(&'a mut self, batch: &'a mut dyn Batch) -> impl Batch + 'a {
+        self.copy.wrap(batch)
+    }
+
+    /// Copies about this many bytes. Returns whether the copy is complete.
+    pub fn step(&mut self, bytes: usize) -> Result<bool, DefragmentError> {
+        check_space(&*self.file.files, bytes as u64)?;
+        Ok(self.copy.step(&*self.source.read()?, bytes)?)
+    }
+
+    /// Puts the complete copy in use; see [`NewStateFile::install`].
+    pub fn install(self) -> Result<Arc<dyn Durable>, BackendError> {
+        self.file.install()?;
+        Ok(self.copy.into_target())
+    }
+}
+
+fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<(), DefragmentError> {
+    match files.disk_space().map(|disk| disk.usable(0)) {
+        Some(usable) if usable < needed => Err(DefragmentError::NoSpace { needed, usable }),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,427 @@
+//! The flush thread: writes closed generations to the disk and deletes compacted history.
+//!
+//! A generation collects applied changes in memory. It is closed when it is large or about a second
+//! old. One flush is one synced commit with:
+//! - the records of the generation, and its index entries in key order;
+//! - its small rows, with the applied index;
+//! - one slice of the sweep, which deletes compacted records.
+//!
+//! The raft log may be cut only below a completed flush. Between flushes, the thread packs records
+//! and runs defragmentations.
+//!
+//! **Open snapshots.** A commit copies the pages it changes. Old pages are reused only when no open
+//! snapshot needs them. While an old snapshot is open, for example during a transfer to another
+//! member, each commit makes the file larger and sweeping frees nothing. When the file has grown
+//! much in this way, the sweep pauses until the snapshot is closed, and flushes become less
+//! frequent.
+
+mod defragment;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use crossbeam_channel::{Receiver, Sender, TrySendError};
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use self::defragment::Defragmenting;
+use super::sweep_progress::Slice;
+use crate::core::{
+    clock::Clock,
+    raft::AppliedState,
+    server::{
+        ApplyProgress, BackendFiles, DEFRAGMENT_STEP_BYTES, Progress, SweepProgress, consensus::node_handle::NodeHandle,
+        metrics::Metrics,
+    },
+    state::{
+        apply::{Applier, ClosedGeneration, read_applied},
+        mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
+    },
+    storage::backend::{Backend, Batch, Compressor, Result, Sizes},
+};
+
+/// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
+const CHANGES_PER_FLUSH: usize = 50_000;
+/// Bytes after which a generation is closed.
+const BYTES_PER_FLUSH: usize = 64 * 1024 * 1024;
+/// Longest time before a change is written to the tables on disk. The raft log already has it.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
+/// The interval while an old snapshot makes the file grow. Keys that change often are then written
+/// less often.
+const FLUSH_INTERVAL_GROWING: Duration = Duration::from_secs(10);
+/// The sweep pauses when the file has grown by this part (1/8) under an open snapshot.
+const GROWTH_PART: u64 = 8;
+/// Records in one sweep plan. More records save writes but take about 100 bytes of memory each.
+const RECORDS_PER_PLAN: usize = 500_000;
+/// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
+const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
+/// One step packs at most this part of the data.
+const PACK_STEP_PART: u64 = 64;
+/// Free disk space below which nothing is packed.
+const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
+/// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
+/// They grow with the writes, so that the sweep keeps up.
+const SWEEP_ROWS_MIN: usize = 500;
+const SWEEP_ROWS_MAX: usize = 5_000;
+const SWEEP_ROWS_PER_CHANGE: usize = 8;
+
+/// Requests flushes, and shows the size of the disk file.
+#[derive(Clone)]
+pub struct FlushSignal {
+    shared: Arc<Shared>,
+    wake: Sender<Wake>,
+}
+
+/// A request to the flusher. When its queue is full, a flush is requested already, and a
+/// defragmentation is refused.
+pub enum Wake {
+    /// Flush now, whatever the size.
+    Flush,
+    /// Rewrite the disk file without unused pages, and reply when the new file is in use.
+    Defragment(DefragmentReply),
+}
+
+type DefragmentReply = oneshot::Sender<std::result::Result<(), String>>;
+
+/// Largest number of queued requests.
+const WAKES_MAX: usize = 16;
+
+struct Shared {
+    allocated: AtomicU64,
+    in_use: AtomicU64,
+    usable: AtomicU64,
+    flushed: ApplyProgress,
+    stopped: AtomicBool,
+    slow_apply_micros: AtomicUsize,
+}
+
+impl FlushSignal {
+    /// Returns the signal and its receiving end. Batches that take longer than `slow_apply` to
+    /// apply are logged.
+    pub fn new(slow_apply: Duration) -> (Self, Receiver<Wake>) {
+        let (wake, woken) = crossbeam_channel::bounded(WAKES_MAX);
+        let shared = Shared {
+            allocated: AtomicU64::new(0),
+            in_use: AtomicU64::new(0),
+            usable: AtomicU64::new(u64::MAX),
+            flushed: ApplyProgress::default(),
+            stopped: AtomicBool::new(false),
+            slow_apply_micros: AtomicUsize::new(slow_apply.as_micros() as usize),
+        };
+        (Self { shared: Arc::new(shared), wake }, woken)
+    }
+
+    /// Requests a flush, whatever the size of the generation.
+    pub fn now(&self) {
+        // Full: a flush is requested already. Closed: the member is stopping.
+        match self.wake.try_send(Wake::Flush) {
+            Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
+        }
+    }
+
+    /// Flushes the entries up to an applied index, and waits until they are on disk.
+    pub async fn flush_until(&self, index: u64) {
+        if self.shared.flushed.index() < index && self.wake.is_empty() {
+            self.now();
+        }
+        self.shared.flushed.reached(index).await;
+    }
+
+    /// Bytes that new data may take on the disk, as of the last flush.
+    pub fn usable_bytes(&self) -> u64 {
+        self.shared.usable.load(Ordering::Relaxed)
+    }
+
+    /// Sends a request. It is dropped when the queue is full.
+    pub fn ask(&self, wake: Wake) {
+        match self.wake.try_send(wake) {
+            Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
+        }
+    }
+
+    /// Defragments the disk file. Reads and writes continue.
+    ///
+    /// # Errors
+    /// A text: the copy could not be written, or too many requests are queued.
+    pub async fn defragment(&self) -> std::result::Result<(), String> {
+        let (done, answer) = oneshot::channel();
+        self.wake.try_send(Wake::Defragment(done)).map_err(|_| "quorate: the flusher is busy; try again".to_owned())?;
+        answer.await.unwrap_or_else(|_| Err("quorate: the member is stopping".into()))
+    }
+
+    /// Whether a generation of this size must be closed.
+    pub fn wants(&self, bytes: usize, changes: usize) -> bool {
+        bytes >= BYTES_PER_FLUSH || changes >= CHANGES_PER_FLUSH
+    }
+
+    /// Stops the flusher after a last flush.
+    pub fn stop(&self) {
+        self.shared.stopped.store(true, Ordering::SeqCst);
+        self.now();
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.shared.stopped.load(Ordering::SeqCst)
+    }
+
+    pub fn slow_apply(&self) -> Duration {
+        Duration::from_micros(self.shared.slow_apply_micros.load(Ordering::Relaxed) as u64)
+    }
+
+    /// Bytes on disk as of the last flush.
+    pub fn disk_sizes(&self) -> Sizes {
+        Sizes { allocated: self.shared.allocated.load(Ordering::Relaxed), in_use: self.shared.in_use.load(Ordering::Relaxed) }
+    }
+
+    pub fn set_disk_sizes(&self, sizes: Sizes) {
+        self.shared.allocated.store(sizes.allocated, Ordering::Relaxed);
+        self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
+    }
+}
+
+/// The parts of the flush thread.
+pub struct Flusher {
+    pub applier: Arc<Mutex<Applier>>,
+    pub backend: Arc<Backend>,
+    pub node: NodeHandle,
+    pub signal: FlushSignal,
+    pub woken: Receiver<Wake>,
+    pub sweep: Arc<SweepProgress>,
+    pub files: Arc<dyn BackendFiles>,
+    pub metrics: Arc<Metrics>,
+    pub clock: Clock,
+    /// `None` if new records are stored without compression.
+    pub compressor: Option<Mutex<Compressor>>,
+    pub defragmenting: Mutex<Defragmenting>,
+}
+
+/// What the disk contains as of the last flush.
+pub struct OnDisk {
+    applied_index: u64,
+    main_revision: i64,
+    /// When the unfinished sweep began.
+    sweep_started: Option<Instant>,
+}
+
+/// A flush in progress.
+pub struct Flushing {
+    flush: Flush,
+    applied: AppliedState,
+    main_revision: i64,
+    slice: Option<Slice>,
+    versions: usize,
+    started: Instant,
+}
+
+/// Marks the flusher as stopped when its thread ends for any reason, so that no thread waits for
+/// it.
+struct MarkStoppedOnDrop(FlushSignal);
+
+impl Drop for MarkStoppedOnDrop {
+    fn drop(&mut self) {
+        self.0.shared.stopped.store(true, Ordering::SeqCst);
+    }
+}
+
+impl Flusher {
+    /// Runs until stopped, then flushes once more.
+    ///
+    /// # Errors
+    /// When the disk fails. The member must stop.
+    pub fn run(self) -> Result<()> {
+        let _mark_stopped = MarkStoppedOnDrop(self.signal.clone());
+        let mut on_disk = self.on_disk()?;
+        loop {
+            let stopping = self.signal.is_stopped();
+            let began = self.clock.now();
+            let more = self.flush(&mut on_disk)?;
+            if stopping {
+                return Ok(());
+            }
+            let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
+            let has_work = more || is_defragmenting || self.pack()?;
+            self.measure_disk()?;
+            let wait = match has_work {
+                true => Duration::ZERO,
+                false if self.is_growing() => FLUSH_INTERVAL_GROWING,
+                false => FLUSH_INTERVAL,
+            };
+            // A timeout is the normal case: the interval has passed.
+            let first = self.woken.recv_timeout(wait).ok();
+            // The next flush serves all queued requests for one.
+            for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
+                if let Wake::Defragment(done) = wake {
+                    self.begin_defragmenting(done);
+                }
+            }
+        }
+    }
+
+    /// Reads from the disk what it contains. Entries may have been applied before this thread
+    /// started.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn on_disk(&self) -> Result<OnDisk> {
+        let state = self.backend.state();
+        self.measure_disk()?;
+        let disk = state.durable.read()?;
+        let AppliedState { index: applied_index, term, .. } = read_applied(disk.as_ref())?;
+        self.signal.shared.flushed.advance(applied_index, term);
+        Ok(OnDisk { applied_index, main_revision: StoredRevisions::read(disk.as_ref())?.current, sweep_started: None })
+    }
+
+    /// Continues a defragmentation for about this time. Returns whether there is more to copy.
+    fn defragment_for(&self, time: Duration) -> Result<bool> {
+        let until = self.clock.now() + time;
+        while self.defragment_step(DEFRAGMENT_STEP_BYTES)? {
+            if self.clock.now() >= until || self.signal.is_stopped() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Packs records until the next flush is due. Returns whether there may be more to pack.
+    fn pack(&self) -> Result<bool> {
+        let (durable, until) = (Arc::clone(&self.backend.state().durable), self.clock.now() + FLUSH_INTERVAL);
+        // A step needs new pages before it frees the old ones.
+        let free = || self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
+        let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize).min(DEFRAGMENT_STEP_BYTES);
+        while durable.grown_under_snapshot() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
+            if !self.woken.is_empty() || self.clock.now() >= until {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Publishes the size of the file and the space that is left for it.
+    fn measure_disk(&self) -> Result<()> {
+        let durable = &self.backend.state().durable;
+        let sizes = durable.sizes()?;
+        self.signal.set_disk_sizes(sizes);
+        // Deletes add rows to the index, copy its pages, and add records.
+        let for_deletes = 2 * durable.index_bytes()?;
+        let reusable = if durable.grown_under_snapshot() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        self.signal.shared.usable.store(
+            self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable).saturating_sub(for_deletes)),
+            Ordering::Relaxed,
+        );
+        Ok(())
+    }
+
+    /// Flushes all changes and sweeps one slice. Returns whether there is more to sweep.
+    fn flush(&self, on_disk: &mut OnDisk) -> Result<bool> {
+        let Some(flushing) = self.begin(on_disk)? else { return Ok(false) };
+        self.commit(&flushing)?;
+        self.finish(flushing, on_disk)
+    }
+
+    /// Closes the generation and plans one slice of the sweep. `None` if there is nothing to do.
+    ///
+    /// # Errors
+    /// When the disk cannot be read.
+    pub fn begin(&self, on_disk: &OnDisk) -> Result<Option<Flushing>> {
+        let Some((closed, slice)) = self.close(on_disk) else { return Ok(None) };
+        let ClosedGeneration { generation, state, applied, revision: main_revision } = closed;
+        let (versions, started) = (generation.len(), self.clock.now());
+        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
+        let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)).transpose()?;
+        let flush = Flush::new(state, generation, rows);
+        Ok(Some(Flushing { flush, applied, main_revision, slice, versions, started }))
+    }
+
+    /// Writes the flush in one synced commit.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn commit(&self, flushing: &Flushing) -> Result<()> {
+        let started = self.clock.now();
+        self.write(&flushing.flush)?;
+        let took = self.clock.now() - started;
+        self.metrics.backend_commit_duration.observe(took.as_secs_f64());
+        self.metrics.backend_commit_write_duration.observe(took.as_secs_f64());
+        tracing::debug!(?took, index = flushing.applied.index, versions = flushing.versions, "flushed");
+        Ok(())
+    }
+
+    /// Commits a flush through the compressor and a running defragmentation.
+    fn write(&self, flush: &Flush) -> Result<()> {
+        let (mut compressor, mut defragmenting) = (self.compressor.as_ref().map(Mutex::lock), self.defragmenting.lock());
+        if let Some(compressor) = &mut compressor {
+            compressor.prepare(&*flush.durable().read()?)?;
+        }
+        let mut write = |batch: &mut dyn Batch| match &mut compressor {
+            Some(compressor) => flush.write(&mut compressor.wrap(batch)),
+            None => flush.write(batch),
+        };
+        flush.durable().commit(&mut |batch| match &mut defragmenting.running {
+            Some((running, _)) => write(&mut running.wrap(batch)),
+            None => write(batch),
+        })
+    }
+
+    /// Reports a commit to readers and to the node loop. Returns whether there is more to sweep.
+    ///
+    /// # Errors
+    /// When the disk cannot be read.
+    pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
+        let Flushing { flush, applied, main_revision, slice, versions: _, started } = flushing;
+        // Before the generation is dropped, so that the quota never misses it.
+        self.measure_disk()?;
+        let swept = flush.finish(&self.backend);
+        self.signal.shared.flushed.advance(applied.index, applied.term);
+        (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
+        self.node.progress(Progress::Flushed(applied));
+        if let (Some(slice), Some(SweepSlice { rows, end })) = (slice, swept) {
+            self.sweep.advance(slice, end);
+            let records = rows.iter().filter(|row| !matches!(row, SweptRow::Index(_))).count();
+            self.metrics.compaction_keys.inc_by(records as u64);
+            let millis_since = |start: Instant| (self.clock.now() - start).as_secs_f64() * 1000.0;
+            self.metrics.compaction_pause.observe(millis_since(started));
+            let sweep_started = *on_disk.sweep_started.get_or_insert(started);
+            if let Some(SweepEnd { next, done: true }) = end
+                && next == slice.span.compact
+            {
+                on_disk.sweep_started = None;
+                self.metrics.compaction_total.observe(millis_since(sweep_started));
+                self.metrics.compaction_last.set((self.clock.unix_millis() / 1000).cast_signed());
+                tracing::info!(compact_revision = next, "finished scheduled compaction");
+            }
+        }
+        Ok(self.slice(on_disk).is_some())
+    }
+
+    /// The next slice to sweep. `None` while an open snapshot makes the file grow.
+    fn slice(&self, on_disk: &OnDisk) -> Option<Slice> {
+        self.sweep.slice(on_disk.main_revision).filter(|_| !self.is_growing())
+    }
+
+    /// Whether the file has grown so much under open snapshots that less must be written.
+    fn is_growing(&self) -> bool {
+        self.backend.state().durable.grown_under_snapshot() > self.signal.disk_sizes().allocated / GROWTH_PART
+    }
+
+    /// Closes the active generation if there is anything to write, and returns the slice to sweep
+    /// with it.
+    fn close(&self, on_disk: &OnDisk) -> Option<(ClosedGeneration, Option<Slice>)> {
+        let mut applier = self.applier.lock();
+        // Under the lock, so that the slice belongs to the same state, and its compaction is in this
+        // generation or an earlier one.
+        let slice = self.slice(on_disk);
+        if applier.applied().index == on_disk.applied_index && slice.is_none() {
+            return None;
+        }
+        let closed = applier.close_generation();
+        Some((closed.expect("only this thread closes generations, and it discards each before the next"), slice))
+    }
+}
+
+#[cfg(test)]
+mod tests;

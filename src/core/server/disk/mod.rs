@@ -1,0 +1,14 @@
+//! Keeps the state file up to date and small.
+//!
+//! - [`flusher`] is the thread that writes applied changes to the file. It also deletes compacted
+//!   history ([`sweep_progress`]) and runs a [`defragmentation`].
+//! - [`auto_compaction`] proposes compactions on a schedule.
+//! - [`space`] decides whether new data fits the space quota and the disk.
+//! - [`snapshots`] reads the state for another member, and installs a received snapshot.
+
+pub mod auto_compaction;
+pub mod defragmentation;
+pub mod flusher;
+pub mod snapshots;
+pub mod space;
+pub mod sweep_progress;

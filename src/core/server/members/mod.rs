@@ -1,0 +1,11 @@
+//! The life of a member in its cluster.
+//!
+//! - [`publishing`] announces a starting member once it has caught up.
+//! - [`changes`] checks and proposes changes of the membership.
+//! - [`removal`] decides when a removed member may stop.
+//! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
+
+pub mod changes;
+pub mod directory_conflicts;
+pub mod publishing;
+pub mod removal;

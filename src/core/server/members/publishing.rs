@@ -1,0 +1,54 @@
+//! Publishing: a starting member catches up and replicates its name and client URLs.
+//!
+//! It serves clients only afterwards. Before that it may lack acknowledged writes or changes of
+//! users.
+
+use std::time::Duration;
+
+use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
+
+use crate::core::{
+    server::{ServerHandle, Unavailable},
+    state::apply::{ClusterOrigin, Command},
+};
+
+/// Pause between two attempts.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Replicates the member's name and client URLs. Retries until the entry is applied here.
+///
+/// On return, everything acknowledged before this call is applied here.
+pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<String>) {
+    let member_id = server.identity().member_id;
+    let attributes = Attributes { name, client_urls };
+    let command = Command::MemberAttributes(ClusterMemberAttrSetRequest { member_id, member_attributes: Some(attributes) });
+    while let Err(error) = try_to_publish(server, &command).await {
+        tracing::warn!(%error, "failed to publish this member; trying again");
+        server.clock().sleep(RETRY_PAUSE).await;
+    }
+    // The other members have measured the age of tokens for longer than this one. So each token is
+    // renewed at its first use here.
+    server.auth().token_expiry.mark_applied(server.progress().index(), server.clock().now());
+}
+
+async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), Unavailable> {
+    // Catches up first. Otherwise a snapshot could contain the proposal, and its outcome would be
+    // lost.
+    server.linearizable().await?;
+    // No member refuses this command.
+    server.propose(command.clone()).await.map(drop)
+}
+
+/// Returns the origin of the cluster. If it has none yet, proposes `candidate`, a random number.
+pub async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
+    loop {
+        let origin = server.state().members.read().origin();
+        if let Some(origin) = origin {
+            return origin;
+        }
+        if let Err(error) = server.propose(Command::ClusterOrigin(ClusterOrigin { id: candidate })).await {
+            tracing::warn!(%error, "the origin of the cluster is not set yet");
+            server.clock().sleep(RETRY_PAUSE).await;
+        }
+    }
+}

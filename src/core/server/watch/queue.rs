@@ -1,0 +1,249 @@
+//! The response queue of one watch stream. The watch thread adds responses; the stream's task takes
+//! them.
+//!
+//! - Events are accepted below [`WATCH_QUEUE_RESPONSES`] responses and [`WATCH_QUEUE_BYTES`] bytes.
+//!   After a refusal, the hub is notified when half of the queue is free.
+//! - When all streams together hold [`WATCH_QUEUES_BYTES`], only empty queues accept events.
+//! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
+//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::core::limits::WATCH_REQUESTS_IN_FLIGHT) responses.
+
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    task::{Context, Poll, Waker},
+};
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tonic::Status;
+
+use crate::core::{
+    limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES, WATCH_QUEUES_BYTES},
+    watch::{Delivery, Full, Notice, Outlet},
+};
+
+/// The responses with events in all queues: their bytes and their number.
+#[derive(Default)]
+pub(crate) struct QueuedEvents {
+    bytes: AtomicUsize,
+    responses: AtomicUsize,
+}
+
+impl QueuedEvents {
+    pub fn responses(&self) -> usize {
+        self.responses.load(Ordering::Relaxed)
+    }
+
+    fn has_capacity_for(&self, bytes: usize) -> bool {
+        self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= WATCH_QUEUES_BYTES
+    }
+
+    /// Counts a response with this many bytes of events.
+    fn add(&self, bytes: usize) {
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.responses.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
+    }
+
+    fn remove(&self, bytes: usize) {
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.responses.fetch_sub(usize::from(bytes > 0), Ordering::Relaxed);
+    }
+}
+
+/// See the module.
+pub(crate) struct WatchQueue {
+    state: Mutex<State>,
+    total: Arc<QueuedEvents>,
+    /// Notified when a full queue has capacity again.
+    below_full: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    queue: VecDeque<Delivery>,
+    bytes: usize,
+    /// An event was refused, and the hub is not notified yet that there is capacity.
+    has_refused: bool,
+    /// The waker of the receiving task, if it waits.
+    waker: Option<Waker>,
+    /// The status that ends the stream, before queued responses.
+    end: Option<Status>,
+    /// The receiver is gone.
+    closed: bool,
+}
+
+/// A response taken from the queue.
+pub(crate) struct Taken {
+    pub delivery: Delivery,
+    /// There is capacity again after a refusal. The caller must notify the hub.
+    pub has_capacity: bool,
+}
+
+impl WatchQueue {
+    /// An empty queue whose bytes count in `total`.
+    pub fn new(total: Arc<QueuedEvents>) -> Self {
+        Self { state: Mutex::default(), total, below_full: Notify::new() }
+    }
+
+    /// Takes the next response, or returns the status that ended the stream.
+    pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
+        let mut state = self.state.lock();
+        if let Some(status) = &state.end {
+            return Poll::Ready(Err(status.clone()));
+        }
+        let was_full = state.is_full();
+        let Some(delivery) = state.queue.pop_front() else {
+            if !state.waker.as_ref().is_some_and(|known| known.will_wake(cx.waker())) {
+                state.waker = Some(cx.waker().clone());
+            }
+            return Poll::Pending;
+        };
+        let freed = bytes(&delivery);
+        state.bytes -= freed;
+        self.total.remove(freed);
+        let half_free = state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
+        let has_capacity = half_free && std::mem::take(&mut state.has_refused);
+        if was_full && !state.is_full() {
+            self.below_full.notify_waiters();
+        }
+        Poll::Ready(Ok(Taken { delivery, has_capacity }))
+    }
+
+    /// Waits until the queue is not full.
+    pub async fn not_full(&self) {
+        loop {
+            let notified = self.below_full.notified();
+            if !self.state.lock().is_full() {
+                return;
+            }
+            notified.await;
+        }
+    }
+
+    /// Ends the stream at once. The first status counts.
+    pub fn end(&self, status: Status) {
+        let mut state = self.state.lock();
+        state.clear(&self.total);
+        state.end.get_or_insert(status);
+        state.wake();
+    }
+
+    /// Closes the queue because the receiver is gone. Further responses are dropped.
+    pub fn close(&self) {
+        let mut state = self.state.lock();
+        state.clear(&self.total);
+        state.closed = true;
+    }
+
+    fn put(&self, delivery: Delivery, must: bool) -> Result<(), Full> {
+        let mut state = self.state.lock();
+        if state.closed || state.end.is_some() {
+            return Ok(());
+        }
+        let added = bytes(&delivery);
+        let fits = state.bytes + added <= WATCH_QUEUE_BYTES && self.total.has_capacity_for(added);
+        let too_large = !fits && !state.queue.is_empty();
+        if !must && (state.is_full() || too_large) {
+            state.has_refused = true;
+            return Err(Full);
+        }
+        state.bytes += added;
+        self.total.add(added);
+        state.queue.push_back(delivery);
+        let waker = state.waker.take();
+        drop(state);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+        Ok(())
+    }
+
+    #[cfg(test)]
+    pub fn queued(&self) -> (usize, usize) {
+        let state = self.state.lock();
+        (state.queue.len(), state.bytes)
+    }
+}
+
+impl State {
+    fn is_full(&self) -> bool {
+        self.queue.len() >= WATCH_QUEUE_RESPONSES || self.bytes >= WATCH_QUEUE_BYTES
+    }
+
+    /// Removes all responses, also from `total`.
+    fn clear(&mut self, total: &QueuedEvents) {
+        std::mem::take(&mut self.queue).iter().for_each(|delivery| total.remove(bytes(delivery)));
+        self.bytes = 0;
+    }
+
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+impl Outlet for WatchQueue {
+    fn try_send(&self, delivery: Delivery) -> Result<(), Full> {
+        self.put(delivery, false)
+    }
+
+    fn reply(&self, delivery: Delivery) {
+        self.put(delivery, true).expect("what must be taken is never refused");
+    }
+}
+
+fn bytes(delivery: &Delivery) -> usize {
+    match &delivery.notice {
+        Notice::Events(events) => events.encoded_len(),
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::core::watch::Events;
+
+    fn events(bytes: &Bytes) -> Delivery {
+        Delivery { watch_id: 0, revision: 1, may_fragment: false, notice: Notice::Events(Events::One(bytes.clone())) }
+    }
+
+    fn take(queue: &WatchQueue) -> Option<Taken> {
+        match queue.poll_take(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(taken) => taken.ok(),
+            Poll::Pending => None,
+        }
+    }
+
+    #[test]
+    fn each_stream_keeps_one_response_when_the_total_is_full() {
+        let total = Arc::<QueuedEvents>::default();
+        let large = Bytes::from(vec![7; WATCH_QUEUE_BYTES]);
+        let stuck: Vec<_> = (0..WATCH_QUEUES_BYTES / WATCH_QUEUE_BYTES).map(|_| WatchQueue::new(total.clone())).collect();
+        assert!(stuck.iter().all(|queue| queue.try_send(events(&large)).is_ok()));
+
+        assert_eq!(total.responses(), stuck.len());
+
+        let (small, late) = (Bytes::from_static(b"event"), WatchQueue::new(total.clone()));
+        for _ in 0..2 {
+            late.try_send(events(&small)).unwrap();
+            late.try_send(events(&small)).unwrap_err();
+            assert!(take(&late).unwrap().has_capacity, "what was refused is asked for again");
+            assert!(take(&late).is_none());
+        }
+        stuck[0].close();
+        late.try_send(events(&small)).unwrap();
+        late.try_send(events(&small)).unwrap();
+        stuck[1].end(Status::unavailable("over"));
+        drop(take(&late));
+        drop(take(&late));
+        stuck[2..].iter().for_each(|queue| drop(take(queue)));
+        assert_eq!((total.bytes.load(Ordering::Relaxed), total.responses()), (0, 0));
+    }
+}
