@@ -1,14 +1,15 @@
-//! Checks the source tree: which code may use which modules and crates, and a few rules for files.
+//! Checks the rules for the source tree that the compiler cannot check.
 //!
 //! Each file is read as text. Comments, literals and test code are removed. The remaining paths are
 //! resolved to modules and crates, and compared with these tables:
 //!
-//! - [`LAYERS`]: which part of core may use which
-//! - [`CMD_MAY_USE`]: what the command line may use of core
-//! - [`PURE`]: parts without clock, randomness, threads, network and files
-//! - [`CRATE_USERS`]: which files may name a crate
+//! - [`LAYERS`]: which module of a crate may use which
+//! - [`PURE`]: files without clock, randomness, threads, network and files
+//! - [`USERS`]: which files may name a library or module
 //!
-//! Paths that a macro builds are not seen.
+//! Paths that a macro builds are not seen. The manifests guard the layers between crates.
+
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,22 +17,21 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Layers of core, from the lowest to the highest. Code may use its own folder or file, and those
-/// listed before it. The same rule holds within the folders that are listed.
+/// The modules of a crate, from the lowest to the highest. A module may use those before it.
 const LAYERS: &[(&str, &[&str])] = &[
+    ("src/core/storage/", &["revision", "disk_space", "writeback", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
     (
-        "",
+        "src/core/state/",
+        &["key_range", "mvcc", "refusal", "lease", "alarm", "quota", "membership", "auth", "tree", "apply", "etcd"],
+    ),
+    (
+        "src/core/",
         &[
             "limits",
             "message_json",
-            "revision",
-            "key_range",
             "clock",
             "background",
             "host_names",
-            "raft",
-            "storage",
-            "state",
             "watch",
             "security",
             "config",
@@ -41,42 +41,26 @@ const LAYERS: &[(&str, &[&str])] = &[
             "api",
             "offline",
             "startup",
-            "sim",
+            "parts",
         ],
     ),
-    ("storage", &["disk_space", "writeback", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
-    ("state", &["mvcc", "refusal", "lease", "alarm", "quota", "membership", "auth", "tree", "apply", "etcd"]),
 ];
 
-/// May use nothing else of core. If the checkers called the store, they would repeat its mistakes.
-const INDEPENDENT: &str = "sim::verify";
+/// The folders of the crates in `src`. A folder comes before the one that contains it.
+const CRATES: &[&str] = &["src/core/raft/", "src/core/storage/", "src/core/state/", "src/core/", "src/"];
 
-/// What the command line may use of core: the server's start, discovery, recovery, constants, and
-/// the parsing of member URLs.
-const CMD_MAY_USE: &[&str] = &[
-    "clock",
-    "config",
-    "limits",
-    "message_json",
-    "offline::defragment",
-    "offline::new_cluster",
-    "offline::recovery",
-    "offline::scratch_store",
-    "offline::backup",
-    "security::tls",
-    "security::users",
-    "sim",
-    "startup",
-    "state::membership::ParsedUrl",
-    "state::membership::UrlError",
-    "state::membership::UrlAddress",
-    "state::membership::parse_url",
+/// Prefixes of files without clock, randomness, threads, network and files: equal inputs give equal
+/// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
+const PURE: &[&str] = &[
+    "src/core/limits.rs",
+    "src/core/message_json.rs",
+    "src/core/raft/",
+    "src/core/state/",
+    "src/core/storage/backend/",
+    "src/core/storage/revision.rs",
+    "src/core/watch/",
+    "tests/sim/verify/",
 ];
-
-/// Parts without clock, randomness, threads, network and files: equal inputs give equal outputs.
-/// [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
-const PURE: &[&str] =
-    &["key_range", "limits", "message_json", "raft", "revision", "sim::verify", "state", "storage::backend", "watch"];
 const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb", "src/core/storage/backend/pages.rs"];
 const IMPURE_PATHS: &[&str] = &[
     "crossbeam_channel",
@@ -94,13 +78,12 @@ const IMPURE_PATHS: &[&str] = &[
     "tonic",
 ];
 
-/// A crate or module, and the path prefixes of the files that may name it.
-const CRATE_USERS: &[(&str, &[&str])] = &[
+/// A library or module, and the prefixes of the files in `src` that may name it.
+const USERS: &[(&str, &[&str])] = &[
     ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/mod.rs"]), // the latter for its error alone
     ("zstd", &["src/core/storage/backend/compression.rs"]),
-    ("raft", &["src/core/raft/"]),
     ("raft_engine", &["src/core/storage/wal/"]),
-    ("protobuf", &["src/core/storage/wal/record.rs", "src/cmd/output/"]), // the latter has a module of this name
+    ("quorate_core::parts", &[]),
     ("rustls", &["src/core/security/tls/"]),
     ("tokio_rustls", &["src/core/security/tls/"]),
     ("webpki", &["src/core/security/tls/"]),
@@ -114,26 +97,16 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("opentelemetry", &["src/core/listener/traces.rs"]),
     ("opentelemetry_otlp", &["src/core/listener/traces.rs"]),
     ("opentelemetry_sdk", &["src/core/listener/traces.rs"]),
-    ("clap", &["src/cmd/"]),
     ("rustyline", &["src/cmd/shell/"]),
-    ("console", &["src/cmd/"]),
-    ("clap_mangen", &["src/cmd/"]),
-    ("anyhow", &["src/cmd/"]),
-    ("indicatif", &["src/cmd/"]),
-    ("comfy_table", &["src/cmd/"]),
     ("std::env", &["src/cmd/", "src/bin/"]),
     ("std::process::exit", &["src/cmd/serve/signals.rs"]),
     ("std::process::Command", &["src/cmd/"]),
 ];
 
-/// Macros that mark unfinished work.
-const LEFTOVERS: &[&str] = &["todo!", "unimplemented!", "dbg!"];
 /// Directories of a particular machine.
 const MACHINE_PATHS: &[&str] = &["/home/", "/root/", "/Users/", "/opt/"];
 /// A longer file should be split.
 const LINES_MAX: usize = 700;
-/// Exceptions to [`LINES_MAX`], for tables and generated text.
-const LONG_FILES: &[&str] = &[];
 
 /// A source file.
 struct File {
@@ -142,7 +115,7 @@ struct File {
     text: String,
     /// The text without comments, literals and test modules.
     code: String,
-    /// Module path, such as `core`, `mvcc`, `store`.
+    /// Module path within its crate, such as `mvcc`, `store`.
     module: Vec<String>,
 }
 
@@ -151,7 +124,7 @@ impl File {
         let name = path.strip_prefix(root).unwrap().to_str().unwrap().replace('\\', "/");
         let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
         let code = without_tests(&strip(&text));
-        let inner = name.trim_start_matches("src/").trim_end_matches(".rs");
+        let inner = name.trim_start_matches(crate_of(&name)).trim_end_matches(".rs");
         let mut module: Vec<String> = inner.split('/').map(str::to_owned).collect();
         if matches!(module.last().map(String::as_str), Some("mod" | "lib")) {
             module.pop();
@@ -159,12 +132,7 @@ impl File {
         Self { name, text, code, module }
     }
 
-    /// Returns the module path below core, such as `state::mvcc::store`.
-    fn in_core(&self) -> Option<String> {
-        (self.module.first()? == "core" && self.module.len() > 1).then(|| self.module[1..].join("::"))
-    }
-
-    /// Returns all paths in the code, from the root of a crate: `crate::core::limits::TICK`,
+    /// Returns all paths in the code, from the root of a crate: `crate::limits::TICK`,
     /// `std::fs`.
     fn named(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
@@ -205,6 +173,11 @@ impl File {
         }
         ["crate".to_owned()].into_iter().chain(here).chain(rest.map(str::to_owned)).collect::<Vec<_>>().join("::")
     }
+}
+
+/// Returns the folder of a file's crate; empty for a file outside `src`.
+fn crate_of(name: &str) -> &'static str {
+    CRATES.iter().find(|folder| name.starts_with(**folder)).copied().unwrap_or_default()
 }
 
 /// Reads one tree of a `use` from `at` on. Returns the position after it.
@@ -354,11 +327,10 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Returns the files of the library and the binary, without those that only test builds contain.
+/// Returns the files of the product and of the checkers, without those that only tests contain.
 fn sources() -> Vec<File> {
-    let (root, reached) = (root(), reached_by_modules());
-    let files = rust_files(&root.join("src")).into_iter().map(|path| File::read(&root, &path));
-    files.filter(|file| file.name.starts_with("src/bin/") || reached.get(&file.name) == Some(&Reach::Always)).collect()
+    let reached = reached_by_modules();
+    all_files().into_iter().filter(|file| reached.get(&file.name) == Some(&Reach::Always)).collect()
 }
 
 /// Returns all Rust files of the project.
@@ -374,11 +346,20 @@ enum Reach {
     InTests,
 }
 
-/// Follows the `mod` lines from `lib.rs`.
+/// Follows the `mod` lines from the root of each crate.
 fn reached_by_modules() -> BTreeMap<String, Reach> {
     let root = root();
     let mut reached = BTreeMap::new();
-    let mut open = vec![("src/lib.rs".to_owned(), Reach::Always)];
+    let mut open = [
+        "src/cmd/mod.rs",
+        "src/core/lib.rs",
+        "src/core/raft/lib.rs",
+        "src/core/state/lib.rs",
+        "src/core/storage/lib.rs",
+        "tests/sim/verify/lib.rs",
+    ]
+    .map(|name| (name.to_owned(), Reach::Always))
+    .to_vec();
     while let Some((name, reach)) = open.pop() {
         let file = File::read(&root, &root.join(&name));
         let folder = match name.strip_suffix("/mod.rs").or_else(|| name.strip_suffix("/lib.rs")) {
@@ -427,14 +408,14 @@ fn assert_none(violations: &[String]) {
 fn code_uses_only_the_layers_below_it() {
     let mut violations = Vec::new();
     for file in sources() {
-        let Some(module) = file.in_core() else { continue };
+        let Some((_, layers)) = LAYERS.iter().find(|(folder, _)| *folder == crate_of(&file.name)) else { continue };
+        let Some(module) = file.module.first() else { continue };
         for path in file.named() {
-            if is_within(&path, "crate::cmd") {
-                violations.push(format!("{}: {path}", file.name));
-            }
-            let Some(used) = path.strip_prefix("crate::core::") else { continue };
-            let is_independent = is_within(&module, INDEPENDENT) && !is_within(used, INDEPENDENT);
-            if is_independent || LAYERS.iter().any(|(folder, layers)| is_above(folder, layers, &module, used)) {
+            if path
+                .strip_prefix("crate::")
+                .and_then(|path| path.split("::").next())
+                .is_some_and(|used| is_above(layers, module, used))
+            {
                 violations.push(format!("{}: {path}", file.name));
             }
         }
@@ -442,50 +423,28 @@ fn code_uses_only_the_layers_below_it() {
     assert_none(&violations);
 }
 
-/// Returns whether `used` is in a higher layer of the folder than `module`, or in no layer.
-fn is_above(folder: &str, layers: &[&str], module: &str, used: &str) -> bool {
-    let inside = |path: &str| {
-        let rest = if folder.is_empty() { Some(path) } else { path.strip_prefix(folder)?.strip_prefix("::") };
-        Some(rest?.split("::").next().expect("a path has a first part").to_owned())
-    };
-    let (Some(user), Some(used)) = (inside(module), inside(used)) else { return false };
+/// Returns whether `used` is in a higher layer than `module`, or one of them is in no layer.
+fn is_above(layers: &[&str], module: &str, used: &str) -> bool {
     let layer = |name: &str| layers.iter().position(|layer| *layer == name);
-    match (layer(&user), layer(&used)) {
-        (Some(user), Some(used)) => used > user,
-        _ => user != used,
+    match (layer(module), layer(used)) {
+        (Some(module), Some(used)) => used > module,
+        _ => module != used,
     }
 }
 
 #[test]
 fn higher_layers_are_recognized() {
-    let is_above = |module, used| LAYERS.iter().any(|(folder, layers)| is_above(folder, layers, module, used));
-    assert!(is_above("raft::node", "state::mvcc"));
-    assert!(is_above("state::mvcc::store", "state::apply::Command"));
-    assert!(is_above("state::mvcc", "unlisted::thing"));
-    assert!(!is_above("state::apply::kv", "state::mvcc::View"));
-    assert!(!is_above("api::kv", "api::header"));
-}
-
-#[test]
-fn commands_use_only_the_public_parts_of_core() {
-    let mut violations = Vec::new();
-    for file in sources().iter().filter(|file| !file.name.starts_with("src/core/")) {
-        for path in file.named() {
-            let inner = path.strip_prefix("crate::core::").or_else(|| path.strip_prefix("quorate::core::"));
-            if inner.is_some_and(|inner| !CMD_MAY_USE.iter().any(|known| is_within(inner, known))) {
-                violations.push(format!("{}: {path}", file.name));
-            }
-        }
-    }
-    assert_none(&violations);
+    let is_above = |module, used| is_above(&["low", "high"], module, used);
+    assert!(is_above("low", "high") && is_above("low", "unlisted") && is_above("unlisted", "low"));
+    assert!(!is_above("high", "low") && !is_above("low", "low"));
 }
 
 #[test]
 fn pure_parts_have_no_side_effects() {
     let mut violations = Vec::new();
     for file in sources() {
-        let is_pure = file.in_core().is_some_and(|module| PURE.iter().any(|pure| is_within(&module, pure)));
-        let is_pure = is_pure && !IMPURE_FILES.iter().any(|start| file.name.starts_with(start));
+        let is_in = |prefixes: &[&str]| prefixes.iter().any(|prefix| file.name.starts_with(prefix));
+        let is_pure = is_in(PURE) && !is_in(IMPURE_FILES);
         for path in file.named().into_iter().filter(|_| is_pure) {
             if IMPURE_PATHS.iter().any(|impure| is_within(&path, impure)) {
                 violations.push(format!("{}: {path}", file.name));
@@ -496,11 +455,11 @@ fn pure_parts_have_no_side_effects() {
 }
 
 #[test]
-fn each_crate_is_named_only_where_allowed() {
+fn each_library_is_named_only_where_allowed() {
     let mut violations = Vec::new();
     for file in sources() {
         for path in file.named() {
-            for (guarded, prefixes) in CRATE_USERS {
+            for (guarded, prefixes) in USERS {
                 if is_within(&path, guarded) && !prefixes.iter().any(|prefix| file.name.starts_with(prefix)) {
                     violations.push(format!("{}: {path}", file.name));
                 }
@@ -514,7 +473,11 @@ fn each_crate_is_named_only_where_allowed() {
 fn every_file_is_reached_by_a_module() {
     let reached = reached_by_modules();
     let files = rust_files(&root().join("src")).into_iter().map(|path| File::read(&root(), &path).name);
-    assert_none(&files.filter(|name| !name.starts_with("src/bin/") && !reached.contains_key(name)).collect::<Vec<_>>());
+    assert_none(
+        &files
+            .filter(|name| !name.starts_with("src/bin/") && name != "src/tidy.rs" && !reached.contains_key(name))
+            .collect::<Vec<_>>(),
+    );
 }
 
 #[test]
@@ -525,11 +488,9 @@ fn every_file_has_a_head_and_a_limited_length() {
         if !file.text.starts_with("//! ") {
             violations.push(format!("{name}: does not begin with what it is about"));
         }
-        if lines > LINES_MAX && !LONG_FILES.contains(&name.as_str()) {
+        if lines > LINES_MAX {
             violations.push(format!("{name}: {lines} lines"));
         }
-        let code = strip(&file.text);
-        violations.extend(LEFTOVERS.iter().filter(|left| code.contains(*left)).map(|left| format!("{name}: {left}")));
         let outside = name != "src/tidy.rs";
         let paths = MACHINE_PATHS.iter().filter(|path| outside && file.text.contains(*path));
         violations.extend(paths.map(|path| format!("{name}: {path}")));
@@ -546,15 +507,15 @@ fn paths_are_found_and_resolved() {
         fn f<'a>(x: &'a str) -> char { let quote = '"'; tokio::spawn(x); "raft::Node"; r#"heed::"Env"#; quote }
         #[cfg(test)]
         mod tests { use rand::rng; fn g() { { } } }
-        fn h() { crate::core::limits::f() }
+        fn h() { crate::limits::f() }
     "##;
-    let module = ["core", "mvcc", "store"].map(str::to_owned).to_vec();
+    let module = ["mvcc", "store"].map(str::to_owned).to_vec();
     let file = File { name: String::new(), text: String::new(), code: without_tests(&strip(text)), module };
     let expected = [
-        "crate::core::backend::Table",
-        "crate::core::backend::self",
-        "crate::core::limits::f",
-        "crate::core::mvcc::key::KEY",
+        "crate::backend::Table",
+        "crate::backend::self",
+        "crate::limits::f",
+        "crate::mvcc::key::KEY",
         "std::fs",
         "std::time::Duration",
         "std::time::Instant",

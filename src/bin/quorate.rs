@@ -1,4 +1,7 @@
-//! The one binary: everything is a command of [`quorate::cmd`].
+//! The one binary of Quorate. Everything that it does is a command in [`cmd`].
+
+#[path = "../cmd/mod.rs"]
+mod cmd;
 
 use std::process::ExitCode;
 
@@ -6,5 +9,5 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    quorate::cmd::run(std::env::args_os())
+    cmd::run(std::env::args_os())
 }

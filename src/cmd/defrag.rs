@@ -9,7 +9,7 @@ use super::{
     gotext::{format_duration, human_bytes},
     output::{Cell, Output, row},
 };
-use crate::core::offline::defragment::defragment;
+use quorate_core::offline::defragment::defragment;
 use quorate_proto::etcdserverpb::DefragmentRequest;
 use std::{path::PathBuf, time::Instant};
 

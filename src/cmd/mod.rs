@@ -7,7 +7,7 @@
 //!   │  command_line::read     the flag conventions of etcd's programs → one canonical form
 //!   │  clap            canonical form → the structure of the command
 //!   │
-//!   ├─ serve, bench, sim, recover, cert, generate    have separate flags
+//!   ├─ serve, bench, recover, cert, generate         have separate flags
 //!   └─ client commands, with the global flags
 //!        run_verb      builds a request, sends it with client, prints the reply with output
 //! ```
@@ -63,7 +63,6 @@ mod rpc_error;
 mod script;
 pub mod serve;
 mod shell;
-mod sim;
 mod snapshot;
 mod status;
 mod storage;
@@ -175,7 +174,7 @@ enum Verb {
 }
 
 /// Commands with separate flags instead of the global ones.
-const TOOLS: [&str; 8] = ["serve", "gateway", "grpc-proxy", "bench", "sim", "recover", "cert", "generate"];
+const TOOLS: [&str; 7] = ["serve", "gateway", "grpc-proxy", "bench", "recover", "cert", "generate"];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
@@ -232,7 +231,6 @@ fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
         "bench" => read_tool(args, bench::Cli::run),
         "gateway" => read_tool(args, proxy::gateway::Cli::run),
         "grpc-proxy" => read_tool(args, proxy::grpc::Cli::run),
-        "sim" => read_tool(args, sim::Cli::run),
         "cert" => read_tool(args, cert::Cli::run),
         "recover" => read_tool(args, recover::Cli::run),
         _ => read_tool(args, generate::Cli::run),
@@ -330,7 +328,6 @@ fn definitions(personality: Personality) -> Command {
             proxy::gateway::Cli::command(),
             proxy::grpc::Cli::command(),
             bench::Cli::command(),
-            sim::Cli::command(),
             recover::Cli::command(),
             cert::Cli::command(),
             generate::Cli::command(),

@@ -239,7 +239,7 @@ mod tests {
             "del k --from-key",
             r#"lease("k") != "3f""#,
         ];
-        crate::mangle::never_panics_on_text(&good, |text| {
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if !text.contains(['"', '\'']) {
                 assert_eq!(words(text).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
             }

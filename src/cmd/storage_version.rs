@@ -6,7 +6,7 @@ use super::{
     error::{CliError, Kind, note},
     snapshot::failure,
 };
-use crate::core::offline::backup::{VersionChange, set_storage_version};
+use quorate_core::offline::backup::{VersionChange, set_storage_version};
 
 const OLDEST: (u32, u32) = (3, 5);
 const NEWEST: (u32, u32) = (3, 7);

@@ -1,18 +1,15 @@
 //! Clocks: the only place in `core` that reads the time or waits for it.
 //!
-//! Pure code gets the time as an argument. Code that waits uses a [`Clock`], which is either the
-//! system's or a simulated one. The simulator runs the same code with simulated time.
+//! Pure code gets the time as an argument. Code that waits uses a [`Clock`]. A server uses the
+//! system's clock. The simulator runs the same code with its own [`TimeSource`].
 
 use std::{
-    collections::BTreeMap,
     future::{Future, poll_fn},
     pin::pin,
     sync::Arc,
-    task::{Context, Poll, Waker},
+    task::{Context, Poll},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
-
-use parking_lot::Mutex;
 
 /// Reads the monotonic clock.
 #[expect(clippy::disallowed_methods, reason = "the one place of core that reads the monotonic clock")]
@@ -37,7 +34,17 @@ pub fn wall_time() -> SystemTime {
 pub enum Clock {
     #[default]
     System,
-    Simulated(Arc<SimulatedClock>),
+    Custom(Arc<dyn TimeSource>),
+}
+
+/// A replacement for the system's clock.
+pub trait TimeSource: Send + Sync {
+    /// Reads the monotonic clock.
+    fn now(&self) -> Instant;
+    /// Reads the wall clock, in milliseconds since 1970.
+    fn unix_millis(&self) -> u64;
+    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it does.
+    fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()>;
 }
 
 /// The time limit of [`Clock::timeout`] passed before the work was done.
@@ -49,7 +56,7 @@ impl Clock {
     pub fn now(&self) -> Instant {
         match self {
             Self::System => now(),
-            Self::Simulated(clock) => clock.state.lock().now,
+            Self::Custom(clock) => clock.now(),
         }
     }
 
@@ -57,14 +64,14 @@ impl Clock {
     pub fn unix_millis(&self) -> u64 {
         match self {
             Self::System => unix_millis(),
-            Self::Simulated(clock) => clock.state.lock().unix_millis,
+            Self::Custom(clock) => clock.unix_millis(),
         }
     }
 
     pub async fn sleep_until(&self, deadline: Instant) {
         match self {
             Self::System => tokio::time::sleep_until(deadline.into()).await,
-            Self::Simulated(clock) => poll_fn(|cx| clock.poll_reached(deadline, cx)).await,
+            Self::Custom(clock) => poll_fn(|cx| clock.poll_reached(deadline, cx)).await,
         }
     }
 
@@ -108,60 +115,26 @@ impl Ticker {
     }
 }
 
-/// A clock that moves only when [`SimulatedClock::set`] is called.
-pub struct SimulatedClock {
-    state: Mutex<Simulated>,
-}
-
-struct Simulated {
-    now: Instant,
-    unix_millis: u64,
-    /// Wakers by deadline; the number distinguishes sleepers with the same deadline.
-    sleepers: BTreeMap<(Instant, u64), Waker>,
-    next_sleeper: u64,
-}
-
-impl SimulatedClock {
-    pub fn new(now: Instant, unix_millis: u64) -> Self {
-        let state = Simulated { now, unix_millis, sleepers: BTreeMap::new(), next_sleeper: 0 };
-        Self { state: Mutex::new(state) }
+/// Lets the unit tests of this crate control the time.
+#[cfg(test)]
+impl TimeSource for quorate_testing::SimulatedClock {
+    fn now(&self) -> Instant {
+        self.now()
     }
 
-    /// Sets the time and wakes the sleepers whose deadline is reached.
-    ///
-    /// The monotonic time never goes back: an earlier `now` changes nothing. The wall clock may go
-    /// back.
-    pub fn set(&self, now: Instant, unix_millis: u64) {
-        let mut state = self.state.lock();
-        state.now = state.now.max(now);
-        state.unix_millis = unix_millis;
-        let now = state.now;
-        let later = state.sleepers.split_off(&(now, u64::MAX));
-        let due = std::mem::replace(&mut state.sleepers, later);
-        drop(state);
-        due.into_values().for_each(Waker::wake);
-    }
-
-    /// Returns the earliest deadline of a sleeper.
-    pub fn next_wake(&self) -> Option<Instant> {
-        self.state.lock().sleepers.first_key_value().map(|((when, _), _)| *when)
+    fn unix_millis(&self) -> u64 {
+        self.unix_millis()
     }
 
     fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.state.lock();
-        if state.now >= deadline {
-            return Poll::Ready(());
-        }
-        let number = state.next_sleeper;
-        state.next_sleeper += 1;
-        state.sleepers.insert((deadline, number), cx.waker().clone());
-        Poll::Pending
+        self.poll_reached(deadline, cx)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_testing::SimulatedClock;
 
     use super::*;
 
@@ -169,7 +142,7 @@ mod tests {
     fn simulated_clock_wakes_sleepers_at_their_deadline() {
         let origin = now();
         let simulated = Arc::new(SimulatedClock::new(origin, 5));
-        let clock = Clock::Simulated(Arc::clone(&simulated));
+        let clock = Clock::Custom(simulated.clone());
         let second = Duration::from_secs(1);
         let mut sleep = Box::pin(clock.sleep(second));
         assert!(sleep.as_mut().now_or_never().is_none());
@@ -182,7 +155,7 @@ mod tests {
     #[test]
     fn finished_work_wins_over_an_elapsed_timeout() {
         let simulated = Arc::new(SimulatedClock::new(now(), 0));
-        let clock = Clock::Simulated(simulated);
+        let clock = Clock::Custom(simulated);
         assert_eq!(clock.timeout(Duration::ZERO, async { 7 }).now_or_never(), Some(Ok(7)));
         assert_eq!(clock.timeout(Duration::ZERO, std::future::pending::<()>()).now_or_never(), Some(Err(Elapsed)));
     }
@@ -191,7 +164,7 @@ mod tests {
     fn late_tick_delays_the_following_ticks() {
         let origin = now();
         let simulated = Arc::new(SimulatedClock::new(origin, 0));
-        let clock = Clock::Simulated(Arc::clone(&simulated));
+        let clock = Clock::Custom(simulated.clone());
         let mut ticker = clock.ticker(Duration::from_secs(1));
         assert!(ticker.tick().now_or_never().is_some());
         assert!(ticker.tick().now_or_never().is_none());

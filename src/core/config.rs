@@ -3,16 +3,17 @@
 //! `cmd/serve` builds a [`ServerConfig`] from flags, environment and configuration file. Tests
 //! build their own.
 
+pub use quorate_state::membership::{ParsedUrl, UrlAddress, UrlError, parse_url};
 use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf, time::Duration};
 
-use crate::core::{
+use crate::{
     limits,
     security::{
         tls::{ClientTlsSettings, TlsSettings},
         users::AuthConfig,
     },
-    storage::data_dir,
 };
+use quorate_storage::data_dir;
 use thiserror::Error;
 
 /// A listening address with the URL that it was given as.

@@ -80,8 +80,7 @@ pub const SERVER_VERSION: &str = "3.7.1";
 /// The version that members report to each other. Builds without the suffix do not know quotas for
 /// prefixes, downgrades and repairs.
 pub const PEER_VERSION: &str = "3.7.1+2";
-/// Cluster version and storage version that this server reports.
-pub const CLUSTER_VERSION: &str = "3.7.0";
+pub use quorate_state::membership::CLUSTER_VERSION;
 
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
 const _: () = assert!(WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN);

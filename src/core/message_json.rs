@@ -305,6 +305,6 @@ mod tests {
     #[test]
     fn no_json_panics() {
         let good = [TXN, r#"{"success":[{"request_txn":{"failure":[{"request_range":{"limit":5,"sort_order":"NONE"}}]}}]}"#];
-        crate::mangle::never_panics_on_text(&good, |text| _ = try_read::<TxnRequest>(text));
+        quorate_testing::mangle::never_panics_on_text(&good, |text| _ = try_read::<TxnRequest>(text));
     }
 }

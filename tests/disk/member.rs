@@ -6,16 +6,15 @@ use std::{
     sync::{Arc, Mutex, OnceLock},
 };
 
-use quorate::core::{
+use quorate_core::{
     config::ServerConfig,
-    raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, NodeOptions, recover},
-    server::{BackendFiles, Defragmentation},
-    startup::{OpenedMember, open_member},
-    storage::{
-        backend::Durable,
-        data_dir::DataDir,
-        wal::{EngineLog, FileSizes},
-    },
+    parts::{BackendFiles, Defragmentation, OpenedMember, open_member},
+};
+use quorate_raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, NodeOptions, recover};
+use quorate_storage::{
+    backend::Durable,
+    data_dir::DataDir,
+    wal::{EngineLog, FileSizes},
 };
 
 use super::{
@@ -211,7 +210,7 @@ impl Member {
         let options = NodeOptions {
             id: 1,
             election_ticks: 10,
-            election_seed: None,
+            election_seed: 1,
             pre_vote: true,
             start_nonce: 1,
             window_bytes_max: 1 << 20,

@@ -6,15 +6,14 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate::core::{
-    raft::{Committed, EntryKind, LogEntry, LogKind, LogPoint},
-    server::SweepProgress,
-    state::{
-        apply::{Applier, ClosedGeneration, Effect, Reads, SharedState},
-        mvcc::{Flush, StoredRevisions},
-    },
-    storage::backend::{Backend, Durable, DurableRead, MemoryStore, Table},
+use quorate_core::parts::SweepProgress;
+use quorate_raft::{Committed, EntryKind, LogEntry, LogKind, LogPoint};
+use quorate_state::{
+    apply::{Applier, ClosedGeneration, Effect, Reads, SharedState},
+    mvcc::{Flush, StoredRevisions},
 };
+use quorate_storage::backend::{Backend, Durable, DurableRead, Table};
+use quorate_testing::MemoryStore;
 
 /// All log entries from the first one.
 pub type History = BTreeMap<u64, LogEntry>;

@@ -2,14 +2,11 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate::core::{
-    raft::LogStore,
-    server::NewStateFile,
-    startup::{open_member, replace_state_and_log},
-    storage::{
-        data_dir::{DataDir, notes},
-        wal::FileSizes,
-    },
+use quorate_core::parts::{NewStateFile, open_member, replace_state_and_log};
+use quorate_raft::LogStore;
+use quorate_storage::{
+    data_dir::{DataDir, notes},
+    wal::FileSizes,
 };
 use rand::{SeedableRng, rngs::StdRng};
 

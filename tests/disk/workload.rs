@@ -3,20 +3,18 @@
 use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
-use quorate::core::{
-    raft::{HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite},
-    startup::open_member,
-    state::{
-        apply::{Command, Proposal},
-        quota::QuotaChange,
-    },
-    storage::wal::FileSizes,
-};
+use quorate_core::parts::open_member;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RequestOp, TxnRequest,
     request_op::Request,
 };
 use quorate_proto::storage::Quota;
+use quorate_raft::{HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite};
+use quorate_state::{
+    apply::{Command, Proposal},
+    quota::QuotaChange,
+};
+use quorate_storage::wal::FileSizes;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::{

@@ -7,8 +7,8 @@ use crate::cmd::{
     gotext::{parse_bool, parse_duration, parse_int},
     output::{Decode, Format, Layout},
 };
-use crate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
 use clap::{Arg, ArgAction, Args, Command};
+use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 const HEADING: &str = "Global options";

@@ -12,10 +12,8 @@ use super::{
     progress::Progress,
     wire::Endpoint,
 };
-use crate::{
-    cmd::{gotext::parse_nanos, terminal},
-    core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles},
-};
+use crate::cmd::{gotext::parse_nanos, terminal};
+use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 /// Number of requests if neither a total nor a duration is given.
 pub const TOTAL_DEFAULT: u64 = 10_000;

@@ -5,10 +5,8 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Context;
 
 use super::usage::ServerUsage;
-use crate::{
-    cmd::client::fetch_page,
-    core::security::tls::{ClientTls, connect::Connector},
-};
+use crate::cmd::client::fetch_page;
+use quorate_core::security::tls::{ClientTls, connect::Connector};
 
 /// Returns what the server at `url` has used since its start.
 pub async fn read(url: &str, tls: Option<&Arc<ClientTls>>, time_limit: Duration) -> anyhow::Result<ServerUsage> {

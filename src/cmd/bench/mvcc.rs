@@ -15,7 +15,7 @@ use super::{
     usage::{Usage, own_cpu},
 };
 use crate::cmd::coordination::Signals;
-use crate::core::offline::scratch_store::ScratchStore;
+use quorate_core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.
 pub const PUTS_DEFAULT: u64 = 100;

@@ -37,7 +37,7 @@ use tokio::{
 
 use super::{method, token::Token};
 use crate::cmd::rpc_error;
-use crate::core::security::tls::{ClientTls, Stream, connect::Connector};
+use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
@@ -605,7 +605,7 @@ mod tests {
     fn no_server_response_panics() {
         use quorate_proto::etcdserverpb::PutRequest;
         let good = [frame(&PutRequest { key: "a".into(), ..Default::default() }), frame(&PutRequest::default())].concat();
-        crate::mangle::never_panics(&[good], |bytes| {
+        quorate_testing::mangle::never_panics(&[good], |bytes| {
             let mut rest = bytes;
             let mut read = 0;
             while let Ok(Some(message)) = next_message(&mut rest) {

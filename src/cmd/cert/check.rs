@@ -10,10 +10,10 @@ use super::{
     Format,
 };
 use crate::cmd::output::{Layout, Output};
-use crate::core::{
+use quorate_core::{
     clock,
+    config::{UrlAddress, parse_url},
     security::tls::check::{CheckRequest, Report, check},
-    state::membership::{UrlAddress, parse_url},
 };
 
 const SECS_PER_DAY: i64 = 24 * 3600;

@@ -5,7 +5,7 @@ use super::super::{
     error::{CliError, Kind, note},
     name_server::name_server,
 };
-use crate::core::{config::SrvDiscovery, startup::discovery};
+use quorate_core::{config::SrvDiscovery, startup::discovery};
 
 /// Replaces the endpoints by those found through `--discovery-srv`, if it is given. If DNS has no
 /// usable endpoints, `--endpoints` applies. Source: etcd 3.7.

@@ -18,7 +18,8 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status, transport::Endpoint};
 
 use super::{Client, Connection, address::address, require_leader, root_cause};
-use crate::{cmd::rpc_error, core::security::tls::connect::Connector};
+use crate::cmd::rpc_error;
+use quorate_core::security::tls::connect::Connector;
 
 /// How long an endpoint is tried alone.
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);

@@ -9,7 +9,7 @@ use hyper_util::rt::TokioIo;
 use tonic::{body::Body, transport::Endpoint};
 use tower_service::Service;
 
-use crate::core::security::tls::connect::Connector;
+use quorate_core::security::tls::connect::Connector;
 
 /// A larger page is an error.
 const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;

@@ -22,11 +22,11 @@ use super::{
     error::{CliError, Kind, note},
     rpc_error,
 };
-use crate::core::security::tls::ClientTls;
 pub use address::{address, discover_endpoints};
 pub use http_page::fetch_page;
 use login::Login;
 use parking_lot::Mutex;
+use quorate_core::security::tls::ClientTls;
 use quorate_proto::etcdserverpb::{
     auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
     maintenance_client::MaintenanceClient, watch_client::WatchClient,

@@ -4,7 +4,7 @@ use super::{
     super::{client::Retry, context::Context, error::CliError, output},
     TokenArg, TokenSession,
 };
-use crate::core::startup::discovery::registry;
+use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response};
 
 /// Delete a token and its member registrations

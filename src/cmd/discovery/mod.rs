@@ -12,7 +12,7 @@ use super::{
     error::{CliError, Kind},
     key,
 };
-use crate::core::startup::discovery::registry;
+use quorate_core::startup::discovery::registry;
 use std::ffi::OsString;
 
 /// Create, inspect and delete tokens by which the members of a new cluster find each other

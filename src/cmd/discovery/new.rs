@@ -9,7 +9,7 @@ use super::{
     },
     check_token,
 };
-use crate::core::startup::discovery::registry;
+use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{
     Compare, PutRequest, RequestOp, TxnRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},

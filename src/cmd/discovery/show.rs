@@ -9,7 +9,7 @@ use super::{
     },
     TokenArg, TokenSession,
 };
-use crate::core::startup::discovery::registry;
+use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::RangeRequest;
 
 /// Show the size of a token's cluster and the members that have registered

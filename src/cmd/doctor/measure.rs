@@ -8,14 +8,12 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 use super::metrics::{Metrics, label};
-use crate::{
-    cmd::{
-        args::global::Global,
-        client::{Client, Retry, fetch_page},
-        member::view::MemberStatus,
-    },
-    core::{clock, security::tls::connect::Connector},
+use crate::cmd::{
+    args::global::Global,
+    client::{Client, Retry, fetch_page},
+    member::view::MemberStatus,
 };
+use quorate_core::{clock, security::tls::connect::Connector};
 
 /// Measurements are repeated at this interval, for this long. The `Date` header has whole seconds,
 /// and the moment at which it changes gives the member's time to about one interval.

@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn printed_durations_can_be_parsed() {
-        crate::mangle::never_panics_on_text(&["1h15m30.918s", "100ms", "-1.5h", "0"], |text| {
+        quorate_testing::mangle::never_panics_on_text(&["1h15m30.918s", "100ms", "-1.5h", "0"], |text| {
             if let Ok(duration) = parse_duration(text) {
                 assert_eq!(parse_duration(&format_duration(duration)), Ok(duration), "{text}");
             }

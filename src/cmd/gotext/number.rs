@@ -145,7 +145,7 @@ mod tests {
     /// unsigned one.
     #[test]
     fn mangled_numbers_are_read_as_rust_reads_them() {
-        crate::mangle::never_panics_on_text(
+        quorate_testing::mangle::never_panics_on_text(
             &["-9223372036854775808", "0x_1f", "0b101", "18446744073709551615", "1__0"],
             |text| {
                 for base in [2, 10, 16, 36] {

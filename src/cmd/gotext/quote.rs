@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn quoted_texts_survive_a_round_trip() {
         let good = [r#""a\x00\u00fc\"""#, r#""\377\U0010ffff""#, "`raw`", "'x'"];
-        crate::mangle::never_panics_on_text(&good, |text| {
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
             drop(unquote(text));
             let quoted = quote(text.as_bytes());
             assert_eq!(unquote(&quoted), Some((text.as_bytes().to_vec(), "")), "{quoted}");

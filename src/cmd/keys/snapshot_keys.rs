@@ -3,15 +3,13 @@
 //! A snapshot is ordered by revision. So the names are sorted in memory, and the values wait in a
 //! temporary file.
 
-use crate::{
-    cmd::{
-        error::{CliError, Kind},
-        snapshot::failure,
-    },
-    core::offline::backup::{self, SnapshotContents},
+use crate::cmd::{
+    error::{CliError, Kind},
+    snapshot::failure,
 };
 use bytes::Bytes;
 use prost::Message;
+use quorate_core::offline::backup::{self, SnapshotContents};
 use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 

@@ -2,7 +2,7 @@
 //! remove.
 
 use super::super::error::{CliError, Kind};
-use crate::core::state::membership::parse_url;
+use quorate_core::config::parse_url;
 
 /// Splits a list at its commas and checks each URL.
 ///

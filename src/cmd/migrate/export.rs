@@ -2,16 +2,14 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use crate::{
-    cmd::{
-        context::Context,
-        error::{CliError, note},
-        snapshot::{NewMember, failure, one_path, save},
-    },
-    core::offline::{
-        backup::{Export, export},
-        recovery::DataPaths,
-    },
+use crate::cmd::{
+    context::Context,
+    error::{CliError, note},
+    snapshot::{NewMember, failure, one_path, save},
+};
+use quorate_core::offline::{
+    backup::{Export, export},
+    recovery::DataPaths,
 };
 
 /// Make the data directory of a new etcd cluster's member

@@ -2,14 +2,12 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use crate::{
-    cmd::{
-        error::CliError,
-        output::Output,
-        snapshot::{one_path, restore::Target},
-    },
-    core::offline::{backup::Source, recovery::DataPaths},
+use crate::cmd::{
+    error::CliError,
+    output::Output,
+    snapshot::{one_path, restore::Target},
 };
+use quorate_core::offline::{backup::Source, recovery::DataPaths};
 
 /// Make the data directory of a new cluster's member from that of an etcd member, or from a snapshot
 ///

@@ -11,11 +11,9 @@ mod guided;
 mod view;
 
 use super::{Printer, Reply, auth};
-use crate::{
-    cmd::error::CliError,
-    core::message_json::{JsonMessage, Style},
-};
+use crate::cmd::error::CliError;
 use prost::Name;
+use quorate_core::message_json::{JsonMessage, Style};
 use std::io::Write;
 use view::{FileHash, FileStatus, Grant, HashKv, Health, Lease, Leases, Status, TimeToLive, Txn, Watch};
 

@@ -47,7 +47,7 @@ pub use list::{FirstRow, List, RowOptions};
 pub use reply_rows::{event_cell, key_row};
 
 use super::error::{CliError, Kind};
-use crate::core::offline::backup::{FileHash, FileStatus};
+use quorate_core::offline::backup::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{
     AlarmResponse, DeleteRangeResponse, DowngradeResponse, HashKvResponse, LeaseGrantResponse, LeaseKeepAliveResponse,
     LeaseLeasesResponse, LeaseRevokeResponse, LeaseTimeToLiveResponse, MemberAddResponse, MemberListResponse,

@@ -2,10 +2,8 @@
 //! `table` draws them.
 
 use super::Health;
-use crate::{
-    cmd::gotext::human_bytes,
-    core::offline::backup::{FileHash, FileStatus},
-};
+use crate::cmd::gotext::human_bytes;
+use quorate_core::offline::backup::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};
 
 /// Column titles and the rows below them.

@@ -5,13 +5,11 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use anyhow::{Context, ensure};
 use tokio::{net::lookup_host, time::timeout};
 
-use crate::{
-    cmd::name_server::name_server,
-    core::{
-        config::SrvDiscovery,
-        security::tls::{ClientTls, ClientTlsSettings, connect::Connector},
-        startup::discovery,
-    },
+use crate::cmd::name_server::name_server;
+use quorate_core::{
+    config::SrvDiscovery,
+    security::tls::{ClientTls, ClientTlsSettings, connect::Connector},
+    startup::discovery,
 };
 
 /// Time for a member to accept a connection. Then it counts as failed.

@@ -16,10 +16,8 @@ use super::{
     listener::Listener,
     process,
 };
-use crate::{
-    cmd::{error::CliError, gotext::parse_duration, serve::notify::notify_ready},
-    core::{config::LogLevel, security::tls::Socket},
-};
+use crate::cmd::{error::CliError, gotext::parse_duration, serve::notify::notify_ready};
+use quorate_core::{config::LogLevel, security::tls::Socket};
 
 /// Forward TCP connections to the members of a cluster
 #[derive(Debug, clap::Parser)]

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use rustix::process::{Resource, getrlimit};
 use tokio::{net::TcpListener, sync::Semaphore};
 
-use crate::core::security::tls::Socket;
+use quorate_core::security::tls::Socket;
 
 /// Connections at a time; fewer if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;

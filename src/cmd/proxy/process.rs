@@ -4,14 +4,12 @@ use std::process::ExitCode;
 
 use futures_util::future::LocalBoxFuture;
 
-use crate::{
-    cmd::{
-        coordination::Signals,
-        error::{CliError, Kind},
-        serve::logging::{self, LogConfig},
-    },
-    core::{config::LogLevel, startup::open_files},
+use crate::cmd::{
+    coordination::Signals,
+    error::{CliError, Kind},
+    serve::logging::{self, LogConfig},
 };
+use quorate_core::{config::LogLevel, startup::open_files};
 
 /// Runs a proxy until it fails or a signal arrives.
 pub fn run(level: LogLevel, proxy: LocalBoxFuture<'_, anyhow::Result<()>>) -> Result<ExitCode, CliError> {

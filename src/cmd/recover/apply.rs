@@ -12,7 +12,7 @@ use super::{
     Format, failure, json, print, text,
 };
 use crate::cmd::output::{Layout, Output};
-use crate::core::{
+use quorate_core::{
     config::InitialMember,
     offline::recovery::{DataPaths, Rebuild, rebuild},
 };

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::text::{apply_command, serve_made};
-use crate::core::offline::recovery::{Facts, Plan, Rebuild, Rebuilt};
+use quorate_core::offline::recovery::{Facts, Plan, Rebuild, Rebuilt};
 
 /// The result of `recover plan`.
 pub fn plan(plan: &Plan) -> Value {

@@ -19,7 +19,7 @@ use super::{
     error::{CliError, Kind},
     output,
 };
-use crate::core::offline::recovery::RecoveryError;
+use quorate_core::offline::recovery::RecoveryError;
 
 /// Recover a cluster that has lost its quorum, from the data directories that are left
 ///

@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use super::{super::error::CliError, Format, failure, json, print, text};
 use crate::cmd::output::{Layout, Output};
-use crate::core::offline::{recovery, recovery::DataPaths};
+use quorate_core::offline::recovery::{self, DataPaths};
 
 /// Inspect the surviving data directories and print a recovery plan
 ///

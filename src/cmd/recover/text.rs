@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::core::{
+use quorate_core::{
     config::InitialMember,
     offline::recovery::{DataPaths, Facts, Plan, Quorum, Rebuild, Rebuilt},
 };

@@ -17,7 +17,7 @@ use super::{
     urls::{self, UrlError},
     users::{self, UserFlagError},
 };
-use crate::core::{
+use quorate_core::{
     config::{AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel, ServerConfig, TracingConfig},
     security::tls::TlsSettings,
 };
@@ -452,7 +452,7 @@ mod tests {
     use std::ffi::OsString;
 
     use super::*;
-    use crate::core::config::ListenAddress;
+    use quorate_core::config::ListenAddress;
 
     struct Plan {
         server: ServerConfig,
@@ -643,7 +643,7 @@ mod tests {
     #[test]
     fn mangled_rotation_always_has_a_file_size() {
         let good = r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#;
-        crate::mangle::never_panics_on_text(&[good, "{}"], |json| {
+        quorate_testing::mangle::never_panics_on_text(&[good, "{}"], |json| {
             assert!(rotation(json).map_or(true, |rotation| rotation.file_bytes_max > 0), "{json}");
         });
     }

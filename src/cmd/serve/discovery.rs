@@ -13,7 +13,7 @@ use super::{
     settings::Settings,
     tls::{self, TlsFlagError},
 };
-use crate::core::{
+use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
     startup::discovery::registry,
 };

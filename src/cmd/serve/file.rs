@@ -245,7 +245,7 @@ feature-gates: {LeaseCheckpoint: true}
             "a: &a [*a, {b: !!binary aGVsbG8=}]\n? x\n: - y\n",
             "auto-compaction-retention: \"1h\"\nlog-outputs: [stderr, \"x\"]\nelection-timeout: 1000\n",
         ];
-        crate::mangle::never_panics_on_text(&good, |text| {
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if let Ok((settings, _)) = parse(text) {
                 assert!(settings.given().all(|(flag, _, _)| !matches!(flag.file_key, FileKey::Absent)), "{text}");
             }

@@ -100,12 +100,15 @@ mod tests {
 
     #[test]
     fn mangled_gates_are_known_or_refused() {
-        crate::mangle::never_panics_on_text(&["LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false", "=,="], |text| {
-            let is_known = |part: &str| GATES.iter().any(|(name, _)| part.starts_with(name));
-            assert!(
-                parse(text).is_err() || text.split(',').map(str::trim).all(|part| part.is_empty() || is_known(part)),
-                "{text}"
-            );
-        });
+        quorate_testing::mangle::never_panics_on_text(
+            &["LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false", "=,="],
+            |text| {
+                let is_known = |part: &str| GATES.iter().any(|(name, _)| part.starts_with(name));
+                assert!(
+                    parse(text).is_err() || text.split(',').map(str::trim).all(|part| part.is_empty() || is_known(part)),
+                    "{text}"
+                );
+            },
+        );
     }
 }

@@ -45,7 +45,7 @@ pub use help::command;
 use logging::{Format, LogConfig, Output};
 use settings::{Request, Settings};
 
-use crate::core::{limits, startup};
+use quorate_core::{limits, startup};
 
 /// The name under which the server was started.
 #[derive(Clone, Copy, PartialEq, Eq)]

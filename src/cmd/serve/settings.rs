@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn no_arguments_panic() {
         let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n--grpc-keepalive-interval=1h2m\n--\nrest";
-        crate::mangle::never_panics_on_text(&[good, "--initial-cluster=a=http://b:1,c=unix://d"], |text| {
+        quorate_testing::mangle::never_panics_on_text(&[good, "--initial-cluster=a=http://b:1,c=unix://d"], |text| {
             if let Ok((settings, _)) = read(&text.split('\n').collect::<Vec<_>>()) {
                 assert!(settings.given().all(|(flag, _, _)| flags::find(flag.name).is_some()));
             }

@@ -7,7 +7,7 @@ use tokio::{
     signal::unix::{SignalKind, signal},
 };
 
-use crate::core::startup::Stop;
+use quorate_core::startup::Stop;
 
 /// By the convention of shells, a process ended by a signal has this plus the signal's number as
 /// its exit code.

@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::{settings::Settings, urls};
-use crate::core::{
-    config::{ListenAddress, ListenUrl, ServerConfig},
+use quorate_core::{
+    config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress},
     security::tls::{AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion},
-    state::membership::UrlAddress,
 };
 
 /// Folder of generated certificates, below the data directory, as in etcd.
@@ -222,7 +221,7 @@ fn warn_of_unused_names(prefix: &'static str, urls: &[&ListenUrl], tls: &TlsSett
 /// Whether the members' certificates are issued for the discovery domain instead of their own
 /// names. Source: etcd.
 fn server_name_by_domain(server: &ServerConfig) -> bool {
-    matches!(server.cluster_source, crate::core::config::ClusterSource::Srv(_))
+    matches!(server.cluster_source, quorate_core::config::ClusterSource::Srv(_))
         && server.initial_advertise_peer_urls.iter().any(|url| url.starts_with("https://"))
 }
 

@@ -7,11 +7,8 @@ use std::{
 
 use thiserror::Error;
 
-pub use crate::core::state::membership::parse_url as parse;
-use crate::core::{
-    config::{ListenAddress, ListenUrl},
-    state::membership::{ParsedUrl, UrlAddress, UrlError as NoUrl},
-};
+pub use quorate_core::config::parse_url as parse;
+use quorate_core::config::{ListenAddress, ListenUrl, ParsedUrl, UrlAddress, UrlError as NoUrl};
 
 /// Why a text is not a valid URL for a flag. Every message contains the URL.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -103,7 +100,7 @@ mod tests {
 
     #[test]
     fn mangled_lists_are_refused_or_round_trip() {
-        crate::mangle::never_panics_on_text(&["http://a:1,https://[::1]:2", "unix://x:1"], |text| {
+        quorate_testing::mangle::never_panics_on_text(&["http://a:1,https://[::1]:2", "unix://x:1"], |text| {
             if let Ok(urls) = parse_list(text) {
                 assert_eq!(parse_list(&urls.join(",")), Ok(urls), "{text}");
             }

@@ -8,7 +8,7 @@ use super::{
     super::gotext::{from_nanos, parse_nanos},
     settings::Settings,
 };
-use crate::core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
+use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
 /// The costs that bcrypt supports. Others mean the default. Source: etcd.
 const BCRYPT_COSTS: std::ops::RangeInclusive<i128> = 4..=31;

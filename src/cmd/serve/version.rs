@@ -1,6 +1,6 @@
 //! `--version`: the four lines that tools expect from etcd.
 
-use crate::core::limits;
+use quorate_core::limits;
 
 /// The four lines. Installers read the first one before every start.
 pub fn text() -> String {

@@ -3,13 +3,11 @@
 use std::ffi::OsString;
 
 use super::{failure, one_path, restore::number};
-use crate::{
-    cmd::{
-        error::CliError,
-        output::{Output, Reply},
-    },
-    core::offline::backup,
+use crate::cmd::{
+    error::CliError,
+    output::{Output, Reply},
 };
+use quorate_core::offline::backup;
 
 /// Print the hash of the history in a snapshot, which `endpoint hashkv` prints for a server
 #[derive(Clone, Debug, clap::Args)]

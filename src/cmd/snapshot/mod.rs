@@ -17,7 +17,7 @@ use super::{
     context::Context,
     error::{CliError, Kind},
 };
-use crate::core::offline::backup::SnapshotError;
+use quorate_core::offline::backup::SnapshotError;
 
 /// Save the data of a cluster to a file, and make a new cluster from it
 #[derive(Clone, Debug, clap::Subcommand)]

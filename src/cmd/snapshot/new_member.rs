@@ -2,13 +2,11 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use crate::{
-    cmd::{
-        error::{CliError, Kind},
-        serve::{initial_cluster, urls},
-    },
-    core::offline::new_cluster::NewCluster,
+use crate::cmd::{
+    error::{CliError, Kind},
+    serve::{initial_cluster, urls},
 };
+use quorate_core::offline::new_cluster::NewCluster;
 
 /// Names and defaults are those of etcdutl.
 #[derive(Clone, Debug, clap::Args)]

@@ -3,16 +3,14 @@
 use std::ffi::OsString;
 
 use super::{NewMember, failure, one_path, progress_bar};
-use crate::{
-    cmd::{
-        error::{CliError, note},
-        gotext::{NumberError, parse_int},
-        output::{Cell, Output, row},
-    },
-    core::offline::{
-        backup::{Restore, Source, restore},
-        recovery::DataPaths,
-    },
+use crate::cmd::{
+    error::{CliError, note},
+    gotext::{NumberError, parse_int},
+    output::{Cell, Output, row},
+};
+use quorate_core::offline::{
+    backup::{Restore, Source, restore},
+    recovery::DataPaths,
 };
 
 /// Make the data directory of a new cluster's member from a snapshot

@@ -6,16 +6,14 @@ use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
 
 use super::{one_path, progress_bar};
-use crate::{
-    cmd::{
-        client::{Client, Retry},
-        context::Context,
-        error::{CliError, Kind},
-        keys::progress::until_signal,
-        output, rpc_error,
-    },
-    core::offline::backup::{IncomingSnapshot, SnapshotError},
+use crate::cmd::{
+    client::{Client, Retry},
+    context::Context,
+    error::{CliError, Kind},
+    keys::progress::until_signal,
+    output, rpc_error,
 };
+use quorate_core::offline::backup::{IncomingSnapshot, SnapshotError};
 
 /// Save a snapshot of one member to a file
 ///

@@ -3,13 +3,11 @@
 use std::ffi::OsString;
 
 use super::{failure, one_path};
-use crate::{
-    cmd::{
-        error::CliError,
-        output::{Output, Reply},
-    },
-    core::offline::backup,
+use crate::cmd::{
+    error::CliError,
+    output::{Output, Reply},
 };
+use quorate_core::offline::backup;
 
 /// Print the hash, the revision, the number of keys and the size of a snapshot
 #[derive(Clone, Debug, clap::Args)]

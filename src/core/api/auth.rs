@@ -26,17 +26,18 @@ use super::grpc::{
     header,
     metadata::{accept_request, check_metadata},
 };
-use crate::core::{
+use crate::api::grpc::error::ApiError;
+use crate::{
     security::audit::Change,
     server::{
         ServerHandle,
         login::{IssuedToken, Login},
     },
-    state::{
-        apply::{Command, Reply},
-        auth::{AuthCommand, AuthStore, Author, ROOT},
-        refusal::AuthRefusal,
-    },
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthCommand, AuthStore, Author, ROOT},
+    refusal::AuthRefusal,
 };
 
 /// Serves `etcdserverpb.Auth`.
@@ -53,7 +54,7 @@ impl AuthService {
     /// Replicates a change and returns the response header.
     async fn change(&self, credentials: &RequestCredentials, command: AuthCommand) -> Result<Option<ResponseHeader>, Status> {
         let check = async |_: &AuthCommand| credentials.caller(&self.server).await;
-        match audited::propose(&self.server, credentials, command, check, Command::Auth).await?? {
+        match audited::propose(&self.server, credentials, command, check, Command::Auth).await?.map_err(ApiError::from)? {
             Reply::UsersChanged { revision, .. } => Ok(header::at(&self.server, revision)),
             reply => Err(unexpected_reply(&reply)),
         }
@@ -70,8 +71,8 @@ impl AuthService {
         let caller = credentials.caller(&self.server).await?;
         self.server.linearizable().await?;
         let store = self.server.state().auth.read();
-        check(&store, &caller.author)?;
-        let found = read(&store)?;
+        check(&store, &caller.author).map_err(ApiError::from)?;
+        let found = read(&store).map_err(ApiError::from)?;
         drop(store);
         Ok((header::at(&self.server, 0), found))
     }

@@ -14,11 +14,15 @@ use quorate_proto::{
 use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
 
 use super::grpc::{audited, credentials::RequestCredentials, error::ApiError, header, metadata::accept_request};
-use crate::core::{
+use crate::{
     peer::LeaderLink,
     security::audit::Change,
     server::{ChangeError, ServerHandle, Unavailable},
-    state::{apply::Command, membership, membership::check_peer_urls, refusal::Refusal},
+};
+use quorate_state::{
+    apply::Command,
+    membership::{self, check_peer_urls},
+    refusal::Refusal,
 };
 
 /// Pause before the next attempt to promote a member at the leader.
@@ -143,7 +147,7 @@ fn to_wire(member: membership::Member) -> Member {
 impl From<ChangeError> for Status {
     fn from(error: ChangeError) -> Self {
         match error {
-            ChangeError::Refused(refusal) => refusal.into(),
+            ChangeError::Refused(refusal) => ApiError::from(refusal).into(),
             ChangeError::Unavailable(error) => error.into(),
             ChangeError::Unhealthy => ApiError::Unhealthy.into(),
             ChangeError::LearnerNotReady => ApiError::LearnerNotReady.into(),
@@ -183,7 +187,7 @@ impl cluster_server::Cluster for ClusterService {
     async fn member_update(&self, request: Request<MemberUpdateRequest>) -> Result<Response<MemberUpdateResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
         let check = async |_: &MemberUpdateRequest| credentials.require_root(&self.server).await;
-        audited::propose(&self.server, &credentials, request, check, Command::MemberUpdate).await??;
+        audited::propose(&self.server, &credentials, request, check, Command::MemberUpdate).await?.map_err(ApiError::from)?;
         Ok(Response::new(MemberUpdateResponse { header: Some(self.header()), members: self.members() }))
     }
 

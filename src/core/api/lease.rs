@@ -28,14 +28,14 @@ use super::grpc::{
     metadata::{accept_request, check_metadata},
     space_quota::{LEASE_COST_BYTES, check_space},
 };
-use crate::core::{
+use crate::{
     limits,
     peer::{LeaderFuture, LeaderLink},
     server::{ServerHandle, Unavailable},
-    state::{
-        apply::{Command, Reply},
-        auth::{AuthStore, Author},
-    },
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthStore, Author},
 };
 
 /// Renewals that may wait for a slow client.
@@ -80,7 +80,7 @@ impl LeaseService {
             Ok(caller)
         };
         let request = LeaseGrantRequest { ttl, id };
-        match audited::propose(&self.server, credentials, request, check, Command::LeaseGrant).await?? {
+        match audited::propose(&self.server, credentials, request, check, Command::LeaseGrant).await?.map_err(ApiError::from)? {
             Reply::LeaseGranted { revision, id, ttl_secs } => {
                 let header = header::at(&self.server, revision);
                 Ok(LeaseGrantResponse { header, id, ttl: ttl_secs, error: String::new() })
@@ -99,7 +99,7 @@ impl LeaseService {
         request: LeaseRevokeRequest,
     ) -> Result<LeaseRevokeResponse, Status> {
         let check = async |_: &LeaseRevokeRequest| credentials.caller(&self.server).await;
-        match audited::propose(&self.server, credentials, request, check, Command::LeaseRevoke).await?? {
+        match audited::propose(&self.server, credentials, request, check, Command::LeaseRevoke).await?.map_err(ApiError::from)? {
             Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse { header: header::at(&self.server, revision) }),
             reply => Err(unexpected_reply(&reply)),
         }
@@ -162,8 +162,8 @@ impl LeaseService {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
             let auth = self.server.state().auth.read();
-            auth.check_auth_revision(judged_at)?;
-            auth.check_attached_read(&caller.author, &reply.keys)?;
+            auth.check_auth_revision(judged_at).map_err(ApiError::from)?;
+            auth.check_attached_read(&caller.author, &reply.keys).map_err(ApiError::from)?;
         }
         Ok(LeaseTimeToLiveResponse {
             header: header::at(&self.server, 0),
@@ -317,7 +317,7 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
             break;
         }
         if auth.is_enabled() {
-            ids[known..].iter().try_for_each(|id| auth.check_lease_read(author, *id, &lessor))?;
+            ids[known..].iter().try_for_each(|id| auth.check_lease_read(author, *id, &lessor)).map_err(ApiError::from)?;
         }
     }
     if server.leases().is_leading() {

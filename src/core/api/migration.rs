@@ -4,12 +4,11 @@ use quorate_proto::migration::{State, StatusRequest, Step, migration_server, ste
 use tonic::{Request, Response, Status};
 
 use super::grpc::{audited, error::unexpected_reply, metadata::accept_request, space_quota};
-use crate::core::{
-    server::ServerHandle,
-    state::{
-        apply::{Command, Reply},
-        refusal::{MigrationRefusal, Refusal},
-    },
+use crate::api::grpc::error::ApiError;
+use crate::server::ServerHandle;
+use quorate_state::{
+    apply::{Command, Reply},
+    refusal::{MigrationRefusal, Refusal},
 };
 
 /// Serves `quorate.migration.Migration`.
@@ -39,11 +38,11 @@ impl migration_server::Migration for MigrationService {
             let caller = credentials.require_root(&self.server).await?;
             // Checked before the log has the command: older members stop at commands that they do not know.
             if !self.server.state().accepts_migration() {
-                return Err(Refusal::from(MigrationRefusal::NotEmpty).into());
+                return Err(ApiError::from(Refusal::from(MigrationRefusal::NotEmpty)).into());
             }
             match &step.action {
                 Some(Action::Begin(begin)) if begin.source == self.server.identity().cluster_id => {
-                    return Err(Refusal::from(MigrationRefusal::SameCluster).into());
+                    return Err(ApiError::from(Refusal::from(MigrationRefusal::SameCluster)).into());
                 }
                 Some(Action::Records(added)) => {
                     let cost = added.records.iter().map(|record| record.value.len()).sum();
@@ -53,7 +52,7 @@ impl migration_server::Migration for MigrationService {
             }
             Ok(caller)
         };
-        match audited::propose(&self.server, &credentials, request, check, Command::Migration).await?? {
+        match audited::propose(&self.server, &credentials, request, check, Command::Migration).await?.map_err(ApiError::from)? {
             Reply::Migration(state) => Ok(Response::new(*state)),
             reply => Err(unexpected_reply(&reply)),
         }

@@ -19,18 +19,18 @@ use super::grpc::{
     error::{ApiError, read_fault},
     metadata::accept_request,
 };
-use crate::core::{
+use crate::{
     security::audit::Change,
     server::{ServerHandle, corruption::has_quorum_without},
-    state::{
-        alarm::AlarmKind,
-        apply::Command,
-        mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
-        quota::QuotaChange,
-        refusal::Refusal,
-    },
-    storage::backend::BackendError,
 };
+use quorate_state::{
+    alarm::AlarmKind,
+    apply::Command,
+    mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
+    quota::QuotaChange,
+    refusal::Refusal,
+};
+use quorate_storage::backend::BackendError;
 
 /// Longest time for which activity is counted.
 const ACTIVITY_MILLIS_MAX: u32 = 60_000;
@@ -61,7 +61,11 @@ impl StorageService {
         let turn = server.admit_long_read(credentials.reads()).await?;
         run_blocking(move || {
             let _turn = turn;
-            Ok(read(server.store()).map_err(|error| read_fault(&server, error))?.map_err(Refusal::from)?.0)
+            Ok(read(server.store())
+                .map_err(|error| read_fault(&server, error))?
+                .map_err(Refusal::from)
+                .map_err(ApiError::from)?
+                .0)
         })
         .await
     }
@@ -135,7 +139,9 @@ impl storage_server::Storage for StorageService {
             (0, 0) => QuotaChange { quota, counted_at: 0 },
             _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
         };
-        audited::propose(&self.server, &credentials, change, async |_: &QuotaChange| Ok(caller), Command::Quota).await??;
+        audited::propose(&self.server, &credentials, change, async |_: &QuotaChange| Ok(caller), Command::Quota)
+            .await?
+            .map_err(ApiError::from)?;
         Ok(self.quotas())
     }
 
@@ -155,7 +161,7 @@ impl storage_server::Storage for StorageService {
             Ok(caller)
         };
         let alarm = AlarmKind::RepairRequested.request(AlarmAction::Activate, member);
-        audited::propose(&self.server, &credentials, alarm, check, Command::Alarm).await??;
+        audited::propose(&self.server, &credentials, alarm, check, Command::Alarm).await?.map_err(ApiError::from)?;
         Ok(Response::new(RepairResponse {}))
     }
 }

@@ -11,7 +11,7 @@ use std::{
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 
-use crate::core::{
+use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     peer::PeerListener,
     security::tls::{self, ServerTls, TlsError},
@@ -129,6 +129,7 @@ impl Listener {
     }
 
     /// The bound TCP address. `None` for a unix socket.
+    #[cfg(test)]
     pub fn local_addr(&self) -> Option<SocketAddr> {
         match &self.socket {
             Socket::Tcp(listener) => listener.local_addr().ok(),

@@ -22,7 +22,7 @@ use super::{
     grpc_timeout::parse_timeout,
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
-use crate::core::server::{
+use crate::server::{
     Stages,
     metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
 };

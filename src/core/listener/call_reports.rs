@@ -12,7 +12,7 @@ use super::{
     rejections::LogLimit,
     traces::{CallSpan, Traces},
 };
-use crate::core::{
+use crate::{
     clock,
     server::{
         Stages,

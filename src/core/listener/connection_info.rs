@@ -5,7 +5,7 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 use parking_lot::Mutex;
 
 use super::connections::Usage;
-use crate::core::security::users::Source;
+use crate::security::users::Source;
 
 /// Information about a connection that does not depend on its requests.
 #[derive(Debug)]

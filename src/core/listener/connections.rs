@@ -22,7 +22,7 @@ use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::sleep};
 
-use crate::core::server::{BudgetCharge, ReadShare, ResponseBudget, WriteQueue};
+use crate::server::{BudgetCharge, ReadShare, ResponseBudget, WriteQueue};
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);

@@ -11,12 +11,7 @@
 //! Bodies and headers are identical to those of etcd 3.7, since load balancers and scripts compare
 //! them.
 
-use std::{
-    borrow::Cow,
-    fmt::Write,
-    future::{Future, ready},
-    sync::Arc,
-};
+use std::{borrow::Cow, fmt::Write, future::Future, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -27,7 +22,7 @@ use http::{
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 
 use super::accept::BoxError;
-use crate::core::{limits, server::metrics::Metrics};
+use crate::{limits, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
 pub trait HealthFacts: Send + Sync + 'static {
@@ -56,7 +51,6 @@ pub type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
 pub enum AlarmKind {
     NoSpace,
     Corrupt,
-    Unknown,
 }
 
 impl AlarmKind {
@@ -64,7 +58,6 @@ impl AlarmKind {
         match self {
             AlarmKind::NoSpace => "NOSPACE",
             AlarmKind::Corrupt => "CORRUPT",
-            AlarmKind::Unknown => "UNKNOWN",
         }
     }
 }
@@ -242,7 +235,7 @@ impl HttpService {
         format!(
             "{{\n\"cmdline\": {},\n\"file_descriptor_limit\": {},\n\"memstats\": {{}},\n\"raft.status\": {}\n}}\n",
             self.command_line,
-            crate::core::server::metrics::fd_limit(),
+            crate::server::metrics::fd_limit(),
             self.facts.raft_status(),
         )
     }
@@ -302,8 +295,9 @@ pub fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
 }
 
 /// A result that is available at once.
+#[cfg(test)]
 pub fn known<'a>(fact: Result<(), String>) -> FactFuture<'a> {
-    Box::pin(ready(fact))
+    Box::pin(std::future::ready(fact))
 }
 
 #[cfg(test)]

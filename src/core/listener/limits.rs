@@ -8,7 +8,7 @@ use super::{
     call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
     unfinished_requests::UnfinishedRequests,
 };
-use crate::core::{
+use crate::{
     config::ServerConfig,
     peer::AcceptLimits,
     security::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::core::clock;
+use crate::clock;
 
 /// Lines in each [`PERIOD`].
 const LINES_MAX: u32 = 10;

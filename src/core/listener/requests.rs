@@ -25,7 +25,7 @@ use super::{
     limits::ConnectionLimits,
     socket::NewCalls,
 };
-use crate::core::{
+use crate::{
     security::tls::PeerCertificate,
     server::{Stages, metrics::Metrics},
 };

@@ -23,7 +23,7 @@ use opentelemetry_sdk::{
 };
 use tonic::Code;
 
-use crate::core::{clock, config::TracingConfig, server::Stage};
+use crate::{clock, config::TracingConfig, server::Stage};
 
 /// How long a stopping member waits for the collector.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,12 +2,10 @@
 
 use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
-use crate::core::{
-    server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
-    storage::{
-        backend::{BackendError, Durable},
-        data_dir::{DataDir, DataDirError, is_used},
-    },
+use crate::server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation};
+use quorate_storage::{
+    backend::{BackendError, Durable},
+    data_dir::{DataDir, DataDirError, is_used},
 };
 
 /// Why a directory was not defragmented. Its data is unchanged.

@@ -3,18 +3,16 @@
 //! All members begin with the same state at the same index, so each of their directories can be
 //! made separately.
 
-use crate::core::{
-    config::{BootstrapError, InitialMember, ServerConfig},
-    raft::{AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite},
-    state::{
-        apply::encode_applied,
-        membership::{Member, cluster_id, member_id},
-    },
-    storage::{
-        backend::{Durable, Result, Table, table::meta},
-        data_dir::DataDir,
-        wal::EngineLog,
-    },
+use crate::config::{BootstrapError, InitialMember, ServerConfig};
+use quorate_raft::{AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite};
+use quorate_state::{
+    apply::encode_applied,
+    membership::{Member, cluster_id, member_id},
+};
+use quorate_storage::{
+    backend::{Durable, Result, Table, table::meta},
+    data_dir::DataDir,
+    wal::EngineLog,
 };
 
 /// Ids and members of the new cluster.

@@ -4,10 +4,8 @@ use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
 
-use crate::core::{
-    state::mvcc::{Flush, MvccStore, WriteTxn, WriterDisk},
-    storage::backend::{Backend, Lmdb, Result},
-};
+use quorate_state::mvcc::{Flush, MvccStore, WriteTxn, WriterDisk};
+use quorate_storage::backend::{Backend, Lmdb, Result};
 
 /// A store whose content is discarded after use.
 pub struct ScratchStore {

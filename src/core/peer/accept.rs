@@ -29,13 +29,10 @@ use super::{
     limits::{ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
     repeated_warnings::WarningLimiter,
 };
-use crate::core::security::{
-    tls,
-    tls::{
-        ServerTls, Socket,
-        accept::{HalfOpen, HandshakeError, Handshakes},
-        check_address,
-    },
+use crate::security::tls::{
+    self, ServerTls, Socket,
+    accept::{HalfOpen, HandshakeError, Handshakes},
+    check_address,
 };
 
 /// Bytes that every HTTP/2 client sends at once: the preface, and the header of its SETTINGS frame.

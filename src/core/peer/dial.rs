@@ -27,14 +27,11 @@ use super::{
     limits::{CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX, STREAM_WINDOW_BYTES},
     moved_members::MovedMembers,
 };
-use crate::core::{
+use crate::{
     limits::PEER_VERSION,
-    security::{
-        tls,
-        tls::{
-            ClientTls,
-            connect::{Connector, UrlRefused},
-        },
+    security::tls::{
+        self, ClientTls,
+        connect::{Connector, UrlRefused},
     },
 };
 

@@ -6,7 +6,7 @@ use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 use tonic::transport::Endpoint;
 
 use super::dial::causes;
-use crate::core::security::tls::{ClientTls, connect::Connector};
+use crate::security::tls::{ClientTls, connect::Connector};
 
 /// Largest response that is accepted. This is far more than a cluster with a sensible number of
 /// members needs.

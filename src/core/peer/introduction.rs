@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn mangled_call_metadata_is_refused_or_valid() {
-        crate::mangle::never_panics_on_text(&["193", "10", "11", "18446744073709551615"], |text| {
+        quorate_testing::mangle::never_panics_on_text(&["193", "10", "11", "18446744073709551615"], |text| {
             let Ok(value) = text.parse::<MetadataValue<Ascii>>() else { return };
             for name in [CLUSTER_ID, FROM, TO] {
                 let mut metadata = introduced(0xc1, 0xa, 0xb);

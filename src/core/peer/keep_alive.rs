@@ -16,7 +16,7 @@ use tokio::{
     time::Sleep,
 };
 
-use crate::core::clock;
+use crate::clock;
 
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimer`] always expires first.
 pub const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);

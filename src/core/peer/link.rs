@@ -35,7 +35,7 @@ use super::{
     queue::{Outgoing, PushError, Queue},
     repeated_warnings::WarningLimiter,
 };
-use crate::core::clock;
+use crate::clock;
 
 /// How often the time to a peer and back is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);

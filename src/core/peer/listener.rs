@@ -47,7 +47,7 @@ use super::{
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::core::{clock, limits::PEER_VERSION};
+use crate::{clock, limits::PEER_VERSION};
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;

@@ -53,7 +53,6 @@ mod tests;
 pub use self::snapshot::receiver::SnapshotReceiver;
 pub use self::snapshot::rows::{Block, PackedRows};
 pub use self::snapshot::sender::SnapshotSender;
-pub use crate::core::background::spawn_background;
 pub use accept::PeerListener;
 pub use directories::{Directories, DirectoryIds, DirectoryMismatch};
 pub use information::{AskError, ask_cluster};
@@ -237,9 +236,11 @@ pub trait Transport: Send + Sync + 'static {
     fn version_of(&self, member: u64) -> Option<String>;
 }
 
-/// A transport without peers, for a cluster of one member.
+/// A transport without peers, for tests.
+#[cfg(test)]
 pub struct NoPeers;
 
+#[cfg(test)]
 impl Transport for NoPeers {
     fn send(&self, _: Vec<wire::Message>) {}
     fn set_peers(&self, _: Vec<(u64, Vec<String>)>) {}

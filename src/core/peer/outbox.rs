@@ -27,7 +27,7 @@ use super::{
     message_type::{Route, route},
     snapshot::{send, send::Report},
 };
-use crate::core::security::tls::ClientTls;
+use crate::security::tls::ClientTls;
 
 /// The links to all other members. Dropping it closes them.
 pub struct Outbox {

@@ -254,7 +254,7 @@ mod tests {
     use std::task::Waker;
 
     use super::*;
-    use crate::core::peer::message_type::APPEND;
+    use crate::peer::message_type::APPEND;
 
     fn message(index: u64, bytes: usize) -> wire::Message {
         let entry = wire::Entry { index, data: vec![7; bytes].into(), ..Default::default() };

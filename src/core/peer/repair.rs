@@ -20,7 +20,7 @@ use super::{
     },
     snapshot::rows::Tally,
 };
-use crate::core::security::tls::{ClientTls, connect::Connector};
+use crate::security::tls::{ClientTls, connect::Connector};
 
 /// What a damaged member asks of another one.
 pub enum RepairStep {

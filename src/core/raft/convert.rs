@@ -451,7 +451,7 @@ mod tests {
             (message.entries, message.snapshot) = (Vec::new(), Some(wire::Snapshot::default()));
             good.push(message.encode_to_vec());
         }
-        crate::mangle::never_panics(&good, |bytes| {
+        quorate_testing::mangle::never_panics(&good, |bytes| {
             let Ok(Ok(taken)) = wire::Message::decode(bytes).map(|message| from_wire(message, 2)) else { return };
             assert!(taken.to == 2 && taken.from != 0);
             for entry in taken.get_entries() {

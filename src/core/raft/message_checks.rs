@@ -80,11 +80,10 @@ mod tests {
     use bytes::Bytes;
 
     use super::{
-        super::{
-            AppliedState, LogStore, Node, NodeOptions, bootstrap, memory_log::MemoryLog, recover, removed_leader_tests::settle,
-        },
+        super::{AppliedState, LogStore, Node, NodeOptions, bootstrap, recover, removed_leader_tests::settle},
         *,
     };
+    use crate::memory_log::MemoryLog;
 
     const NOW: u64 = 1_800_000_000_000;
     const APPEND_KIND: i32 = 3;

@@ -57,8 +57,8 @@ pub struct NodeOptions {
     pub id: u64,
     /// Shortest election timeout in ticks; the actual one is up to twice as long. At least 2.
     pub election_ticks: usize,
-    /// Seed of election timeouts, for simulated nodes. `None`: the `raft` crate draws them. Not 0.
-    pub election_seed: Option<u64>,
+    /// Seed of the election timeouts. Members need different seeds, or their elections collide.
+    pub election_seed: u64,
     pub pre_vote: bool,
     /// Differs at each start of the member: responses to read rounds of an earlier run are ignored.
     pub start_nonce: u64,
@@ -184,12 +184,10 @@ impl Node {
         }
     }
 
-    /// Replaces the random election timeout of a simulated node when its wait begins.
+    /// Replaces the election timeout of the `raft` crate by one from the seed, when a wait begins.
     fn set_election_timeout(&mut self) {
-        if self.raw.raft.election_elapsed > 0 {
-            return;
-        }
-        if let Some(wait) = self.election_timeouts.draw(self.options.election_ticks) {
+        if self.raw.raft.election_elapsed == 0 {
+            let wait = self.election_timeouts.draw(self.options.election_ticks);
             self.raw.raft.set_randomized_election_timeout(wait);
         }
     }

@@ -10,7 +10,8 @@ use bytes::Bytes;
 use quorate_proto::peer as wire;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-use super::{memory_log::MemoryLog, *};
+use super::*;
+use crate::memory_log::MemoryLog;
 
 const SNAPSHOT_KIND: i32 = 7;
 const PROPOSE_KIND: i32 = 2;
@@ -93,7 +94,7 @@ impl Cluster {
     fn start(&mut self, at: usize) {
         let chance = self.random.random::<u64>() | 1;
         let options = NodeOptions {
-            election_seed: Some(chance),
+            election_seed: chance,
             pre_vote: true,
             start_nonce: self.random.random(),
             ..NodeOptions::for_tests(self.members[at].id)

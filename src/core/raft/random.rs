@@ -1,21 +1,19 @@
-//! Election timeouts of simulated nodes, drawn from a seed.
+//! Election timeouts, drawn from a seed, so that equal inputs give a node equal effects.
 
-/// A generator of election timeouts (Marsaglia's xorshift). Without a seed the `raft` crate draws
-/// them.
-pub(super) struct ElectionTimeouts(Option<u64>);
+/// A generator of election timeouts (Marsaglia's xorshift).
+pub(super) struct ElectionTimeouts(u64);
 
 impl ElectionTimeouts {
-    /// `seed` must not be 0.
-    pub fn new(seed: Option<u64>) -> Self {
-        Self(seed)
+    /// Creates a generator. The seed 0, from which xorshift would never change, counts as 1.
+    pub fn new(seed: u64) -> Self {
+        Self(seed.max(1))
     }
 
-    /// Returns a timeout in `[ticks, 2 * ticks)`, or `None` without a seed.
-    pub fn draw(&mut self, ticks: usize) -> Option<usize> {
-        let state = self.0.as_mut()?;
-        *state ^= *state << 13;
-        *state ^= *state >> 7;
-        *state ^= *state << 17;
-        Some(ticks + (*state >> 33) as usize % ticks)
+    /// Returns a timeout in `[ticks, 2 * ticks)`. Source: the Raft paper, section 5.2.
+    pub fn draw(&mut self, ticks: usize) -> usize {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        ticks + (self.0 >> 33) as usize % ticks
     }
 }

@@ -81,7 +81,8 @@ fn term_at(log: &dyn LogStore, state: &LogState, index: u64) -> Result<Option<u6
 
 #[cfg(test)]
 mod tests {
-    use super::{super::memory_log::MemoryLog, *};
+    use super::*;
+    use crate::memory_log::MemoryLog;
 
     fn log(terms: &[u64], start: LogPoint) -> MemoryLog {
         let log = MemoryLog::default();

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::{memory_log::MemoryLog, *};
+use super::*;
+use crate::memory_log::MemoryLog;
 
 const APPEND_KIND: i32 = 3;
 const APPEND_RESPONSE_KIND: i32 = 4;

@@ -40,7 +40,8 @@ use bytes::Bytes;
 use quorate_proto::peer as wire;
 use raft::eraftpb::MessageType;
 
-use super::{memory_log::MemoryLog, *};
+use super::*;
+use crate::memory_log::MemoryLog;
 
 const KINDS: [MessageType; 13] = [
     MessageType::MsgAppend,
@@ -358,7 +359,7 @@ fn describe(message: &wire::Message, kind: MessageType) -> String {
 
 #[test]
 fn scripts_match_their_expected_output() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/raft/testscripts");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts");
     let update = env::var_os("QUORATE_UPDATE_SCRIPTS").is_some();
     let mut paths: Vec<_> = fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();

@@ -8,7 +8,7 @@ impl NodeOptions {
         Self {
             id,
             election_ticks: 10,
-            election_seed: Some(id),
+            election_seed: id,
             pre_vote: false,
             start_nonce: id,
             window_bytes_max: 300,

@@ -21,7 +21,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use self::file::{AuditFile, Lines};
 use super::users::{AuditTarget, AuthSetupError, Caller};
-use crate::core::clock;
+use crate::clock;
 
 /// Lines in the queue.
 const LINES_MAX: usize = 4096;
@@ -134,7 +134,7 @@ mod tests {
     use std::fs::{self, File};
 
     use super::*;
-    use crate::core::state::auth::Author;
+    use quorate_state::auth::Author;
 
     #[tokio::test]
     async fn lines_name_user_address_operation_and_verdict() {

@@ -23,18 +23,14 @@ use super::{
     metrics::Metrics,
     watch::watch_loop::{WatchHandle, WatchLoop},
 };
-use crate::core::{
-    clock::Clock,
-    peer::SharedTransport,
-    raft::{LogFault, LogStore},
-    security::users::Authenticator,
-    state::{
-        apply::{Applier, SharedState},
-        membership::Membership,
-        mvcc::StoredRevisions,
-    },
-    storage::backend::{Backend, BackendError},
+use crate::{clock::Clock, peer::SharedTransport, security::users::Authenticator};
+use quorate_raft::{LogFault, LogStore};
+use quorate_state::{
+    apply::{Applier, SharedState},
+    membership::Membership,
+    mvcc::StoredRevisions,
 };
+use quorate_storage::backend::{Backend, BackendError};
 
 /// What a member is built from.
 pub struct Parts {

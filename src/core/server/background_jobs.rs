@@ -24,13 +24,11 @@ use super::{
         expiry::run_lease_expiry,
     },
 };
-use crate::core::{
-    limits,
-    state::{
-        apply::Command,
-        auth::{AuthCommand, TokenRenewal},
-        membership::next_cluster_version,
-    },
+use crate::limits;
+use quorate_state::{
+    apply::Command,
+    auth::{AuthCommand, TokenRenewal},
+    membership::next_cluster_version,
 };
 
 /// How often requests and tokens are checked.
@@ -143,13 +141,10 @@ pub(super) mod tests {
         },
         *,
     };
-    use crate::core::{
-        clock::Clock,
-        peer::NoPeers,
-        server::consensus::node_handle::NodeHandle,
-        state::apply::{LeaseExpiry, SharedState},
-        storage::backend::{Backend, MemoryStore},
-    };
+    use crate::{clock::Clock, peer::NoPeers, server::consensus::node_handle::NodeHandle};
+    use quorate_state::apply::{LeaseExpiry, SharedState};
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
 
     /// A member that believes it leads and whose proposals are lost.
     pub fn isolated_server() -> ServerHandle {

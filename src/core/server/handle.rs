@@ -21,18 +21,13 @@ use super::{
     },
     metrics::Metrics,
 };
-use crate::core::{
-    clock::Clock,
-    limits,
-    peer::SharedTransport,
-    security::users::Authenticator,
-    state::{
-        alarm::AlarmKind,
-        apply::{Command, Proposal, Reply, SharedState},
-        auth::Author,
-        mvcc::MvccStore,
-        refusal::Refusal,
-    },
+use crate::{clock::Clock, limits, peer::SharedTransport, security::users::Authenticator};
+use quorate_state::{
+    alarm::AlarmKind,
+    apply::{Command, Proposal, Reply, SharedState},
+    auth::Author,
+    mvcc::MvccStore,
+    refusal::Refusal,
 };
 
 /// The ids of this member and its cluster.

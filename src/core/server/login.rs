@@ -1,18 +1,16 @@
 //! Authentication: checks tokens and passwords against the replicated users.
 
-use crate::core::{
-    security::users::{
-        Authenticator, Provider,
-        failed_logins::LoginKey,
-        jwt::SignError,
-        passwords::{LoginPassword, PasswordError, Passwords, StoredUser},
-        source::Source,
-    },
-    state::{
-        apply::{Command, Reply},
-        auth::{AuthCommand, Author, TokenDigest, TokenIssue},
-        refusal::{AuthRefusal, Refusal},
-    },
+use crate::security::users::{
+    Authenticator, Provider,
+    failed_logins::LoginKey,
+    jwt::SignError,
+    passwords::{LoginPassword, PasswordError, Passwords, StoredUser},
+    source::Source,
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthCommand, Author, TokenDigest, TokenIssue},
+    refusal::{AuthRefusal, Refusal},
 };
 use std::time::Duration;
 
@@ -230,7 +228,7 @@ impl ServerHandle {
     /// # Errors
     /// When the password is too long, or too many passwords are being hashed.
     pub async fn hash_password(&self, password: &str) -> Result<Vec<u8>, LoginError> {
-        self.with_hash_timeout(self.auth().passwords.hash(self.clock(), password)).await
+        self.with_hash_timeout(self.auth().passwords.hash(password)).await
     }
 
     /// Limits the wait for the password threads. Many users may log in at once.
@@ -263,14 +261,8 @@ impl Authenticator {
     /// Draws the letters of a new token before the login is proposed. The entry contains only their
     /// digest.
     fn random_letters(&self) -> String {
-        let drawn = || self.simulated.as_ref().map_or_else(random_letter, |simulated| simulated.below(LETTERS.len()));
-        (0..TOKEN_LETTERS).map(|_| char::from(LETTERS[drawn()])).collect()
+        (0..TOKEN_LETTERS).map(|_| char::from(LETTERS[(self.random)() as usize % LETTERS.len()])).collect()
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
-fn random_letter() -> usize {
-    rand::random_range(0..LETTERS.len())
 }
 
 #[cfg(test)]
@@ -280,7 +272,7 @@ mod tests {
     use quorate_proto::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
 
     use super::{super::background_jobs::tests::isolated_server, *};
-    use crate::core::storage::backend::Generation;
+    use quorate_storage::backend::Generation;
 
     /// Regression: a member that was behind rejected the token, although authentication had been
     /// disabled meanwhile.

@@ -48,7 +48,7 @@ pub mod metrics;
 #[cfg(test)]
 mod state_tests;
 
-use crate::core::raft::{AppliedState, Committed, Configuration};
+use quorate_raft::{AppliedState, Committed, Configuration};
 
 pub use super::clock::{now, unix_millis};
 
@@ -59,7 +59,7 @@ pub use self::background_jobs::tests::isolated_server;
 pub use self::consensus::pending_requests::{PendingRequests, first_proposal_id};
 pub use self::disk::auto_compaction::run_auto_compaction;
 pub use self::disk::snapshots::{BackendFiles, BackendSnapshotSource, ReceivedSnapshots};
-pub use self::leases::expiry::{LeaseClock, Renewal};
+pub use self::leases::expiry::LeaseClock;
 pub use self::members::removal::RemovalConfirmations;
 pub use self::watch::history::StoreHistory;
 pub use admission::pinned_records::PinnedRecords;

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use super::ServeError;
-use crate::core::{
-    peer::{Directories, DirectoryIds},
-    storage::data_dir::DataDir,
-};
+use crate::peer::{Directories, DirectoryIds};
+use quorate_storage::data_dir::DataDir;
 
 /// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
 /// version, gets one now.

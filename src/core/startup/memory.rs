@@ -4,7 +4,7 @@ use std::{fs, hint::black_box, time::Duration};
 
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::core::limits;
+use crate::limits;
 
 /// Interval at which free memory is returned. The allocator keeps memory that was freed less than a
 /// second ago.

@@ -34,7 +34,7 @@ use tokio::{
     time::timeout,
 };
 
-pub use crate::core::server::Stop;
+pub use crate::server::Stop;
 pub use joining::JoinError;
 pub use opening::{OpenedMember, open_member};
 pub use repair::replace_state_and_log;
@@ -44,7 +44,7 @@ use self::{
     running_member::RunningMember,
     tls_files::MemberTls,
 };
-use crate::core::{
+use crate::{
     api::http::log_level::SetLogLevel,
     config::{BootstrapError, ServerConfig},
     listener::{
@@ -53,13 +53,13 @@ use crate::core::{
     },
     offline::recovery::RecoveryError,
     peer::{Outbox, Transport},
-    raft::LogFault,
     security::{tls::TlsError, users::AuthSetupError},
     server::{ServerHandle, agree_on_origin, metrics::Metrics, now, peers_of, publish, run_auto_compaction, run_background_jobs},
-    storage::{
-        backend::BackendError,
-        data_dir::{DataDirError, notes},
-    },
+};
+use quorate_raft::LogFault;
+use quorate_storage::{
+    backend::BackendError,
+    data_dir::{DataDirError, notes},
 };
 
 /// How a member calls the program that runs it.
@@ -74,7 +74,7 @@ pub struct Hooks {
 pub enum ServeError {
     /// An address cannot be bound.
     #[error(transparent)]
-    Listen(#[from] crate::core::listener::accept::ListenError),
+    Listen(#[from] crate::listener::accept::ListenError),
     /// A TLS file cannot be read or used.
     #[error(transparent)]
     Tls(#[from] TlsError),

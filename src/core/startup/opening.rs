@@ -8,20 +8,20 @@
 use std::sync::Arc;
 
 use super::{ServeError, joining::NewMember};
-use crate::core::{
+use crate::{
     config::{BootstrapError, InitialMember, ServerConfig},
     offline::recovery::force_new_cluster,
-    raft::{HardState, LogStore, LogWrite, bootstrap},
     server::Identity,
-    state::{
-        apply::{Applier, SharedState},
-        membership::{Member, Membership, cluster_id, member_id},
-    },
-    storage::{
-        backend::Backend,
-        data_dir::{DataDir, DataDirError, StoredIdentity},
-        wal::{EngineLog, FileSizes},
-    },
+};
+use quorate_raft::{HardState, LogStore, LogWrite, bootstrap};
+use quorate_state::{
+    apply::{Applier, SharedState},
+    membership::{Member, Membership, cluster_id, member_id},
+};
+use quorate_storage::{
+    backend::Backend,
+    data_dir::{DataDir, DataDirError, StoredIdentity},
+    wal::{EngineLog, FileSizes},
 };
 
 /// Term of the first log entries.
@@ -176,7 +176,7 @@ fn check_same_member(config: &ServerConfig, stored: &StoredIdentity, members: &M
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::Generation;
+    use quorate_storage::backend::Generation;
 
     /// Checks the directory of member 7, "a", in a cluster with "b" at `http://b:1`.
     fn check(name: &str, url: &str) -> Result<(), String> {

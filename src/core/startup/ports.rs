@@ -15,7 +15,7 @@ use tokio::{runtime::Runtime, sync::watch, task::JoinSet};
 use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
 use super::{ServeError, memory::client_memory_bytes, running_member::RunningMember, tls_files::MemberTls};
-use crate::core::{
+use crate::{
     api::{
         auth::AuthService,
         cluster::ClusterService,

@@ -15,21 +15,21 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{ServeError, directories::open_directories, tls_files::MemberTls};
-use crate::core::{
+use crate::{
     clock::now,
     config::ServerConfig,
     peer::{Ids, RepairClient},
-    raft::{LogFault, start_after_repair},
     server::NewStateFile,
-    state::apply::read_applied,
-    storage::{
-        backend::{DAMAGE_REMEDY, Durable, Table},
-        data_dir::{
-            DataDir,
-            notes::{self, LastRun},
-        },
-        wal::EngineLog,
+};
+use quorate_raft::{LogFault, start_after_repair};
+use quorate_state::apply::read_applied;
+use quorate_storage::{
+    backend::{DAMAGE_REMEDY, Durable, Table},
+    data_dir::{
+        DataDir,
+        notes::{self, LastRun},
     },
+    wal::EngineLog,
 };
 
 /// Pause between two questions whether the repair may begin.

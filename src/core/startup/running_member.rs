@@ -23,12 +23,11 @@ use super::{
     tls_files::MemberTls,
     upkeep::check_quota,
 };
-use crate::core::{
+use crate::{
     clock::Clock,
     config::ServerConfig,
     limits,
     peer::{Ids, Outbox, Transport},
-    raft::{APPEND_BYTES_MAX, LogStore, NodeOptions},
     security::users::Authenticator,
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
@@ -40,8 +39,9 @@ use crate::core::{
         peers_of, unix_millis,
         watch::watch_loop::WatchHandle,
     },
-    storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes},
 };
+use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
+use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes};
 
 /// Bytes of recent log entries that are kept in memory for followers.
 const LOG_WINDOW_BYTES: usize = 32 * 1024 * 1024;
@@ -302,7 +302,8 @@ fn loop_options(config: &ServerConfig, identity: Identity, request_timeout: Dura
         node: NodeOptions {
             id: identity.member_id,
             election_ticks,
-            election_seed: None,
+            #[expect(clippy::disallowed_methods, reason = "each member needs other election timeouts")]
+            election_seed: rand::random(),
             pre_vote: config.pre_vote,
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),
             window_bytes_max: LOG_WINDOW_BYTES,

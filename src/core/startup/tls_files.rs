@@ -6,7 +6,7 @@ use std::{path::Path, sync::Arc};
 use http::Uri;
 
 use super::ServeError;
-use crate::core::{
+use crate::{
     config::ServerConfig,
     security::tls::{
         ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings,
@@ -33,7 +33,7 @@ impl MemberTls {
     /// # Errors
     /// If a file cannot be read or used.
     pub fn new(config: &ServerConfig) -> Result<Self, ServeError> {
-        let listening = |urls: &[crate::core::config::ListenUrl]| urls.iter().any(|url| url.tls);
+        let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
         let clients =
             [&config.listen_client, &config.listen_client_http, &config.listen_metrics].iter().any(|urls| listening(urls));
         let serving = |name, flag, settings: &TlsSettings, wanted: bool| -> Result<Option<Arc<ServerTls>>, TlsError> {

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use super::ServeError;
-use crate::core::{
+use crate::{
     config::ServerConfig,
     peer::Outbox,
     server::{
@@ -11,8 +11,8 @@ use crate::core::{
         corruption::{Comparison, check_corruption, exclusion},
         run_nospace_recovery, run_space_warnings,
     },
-    storage::{backend::Backend, data_dir::notes::LastRun},
 };
+use quorate_storage::{backend::Backend, data_dir::notes::LastRun};
 
 /// How often the member checks whether it was excluded, and whether its peers have changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 
-use crate::core::storage::backend::{BackendError, DurableRead, Generation, Result, Table};
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 /// The kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -13,10 +13,8 @@ use super::{
     mvcc::{MvccStore, Revision, RevisionChanges, View, key_in},
     refusal::{QuotaRefusal, Refusal},
 };
-use crate::core::{
-    key_range::KeyRange,
-    storage::backend::{BackendError, DurableRead, Result, Table},
-};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::{BackendError, DurableRead, Result, Table};
 
 /// Each written key is compared with all quotas.
 const QUOTAS_MAX: usize = 256;

@@ -540,7 +540,7 @@ mod tests {
         dir.set_identity(1, u64::MAX, "a name").unwrap();
         let (path, written) = (root.path().join("identity"), dir.identity().unwrap().unwrap());
         let bytes = fs::read(&path).unwrap();
-        crate::mangle::never_panics(&[bytes], |bytes| {
+        quorate_testing::mangle::never_panics(&[bytes], |bytes| {
             if let Ok(identity) = parse_identity(&path, bytes) {
                 // An identity without a checksum comes from an old version and is accepted.
                 assert!(identity == written || !bytes.windows(10).any(|window| window == b"\"checksum\""), "{identity:?}");

@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn mangled_logs_never_panic() {
-        crate::mangle::never_panics(&[sample()], |bytes| {
+        quorate_testing::mangle::never_panics(&[sample()], |bytes| {
             let _ = read(bytes.to_vec(), 0, true);
             let _ = read(bytes.to_vec(), 3, false);
         });

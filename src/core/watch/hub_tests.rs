@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{
-    Delivery, Filters, Interest, Notice, RevisionChanges, StreamId, WATCHER_BYTES, WatchHub, WatchLimits, WatchSpec,
+    Delivery, Filters, Interest, Notice, RevisionChanges, StreamId, WatchHub, WatchLimits, WatchSpec,
+    hub::WATCHER_BYTES,
     memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put, show},
 };
 

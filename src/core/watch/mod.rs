@@ -59,11 +59,11 @@ use bytes::Bytes;
 
 pub use self::{
     delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, fragments},
-    hub::{HubStats, StreamId, WATCHER_BYTES, WatchHub, WatchLimits},
+    hub::{HubStats, StreamId, WatchHub, WatchLimits},
     watcher::{Filters, WatchSpec},
 };
 
-pub use crate::core::state::mvcc::{Change, ChangeKind, RevisionChanges};
+pub use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 /// Why history could not be read.
 #[derive(Debug)]

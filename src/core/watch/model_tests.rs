@@ -14,7 +14,7 @@ use super::{
     ChangeKind, Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
     memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
-use crate::core::sim::verify::{history::LedgerRevision, model::Past, watcher::Watcher};
+use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
 const SEEDS: u64 = 300;
 const STEPS: usize = 400;

@@ -3,8 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate::core::sim::verify::history::{Answer, Call, Operation, Outcome};
 use quorate_proto::etcdserverpb as wire;
+use quorate_verify::history::{Answer, Call, Operation, Outcome};
 use rand::{Rng, rngs::StdRng};
 use tokio::time::{sleep, timeout};
 use tonic::{Status, transport::Endpoint};

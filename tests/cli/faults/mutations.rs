@@ -1,8 +1,8 @@
 //! Mutations of a valid history. The checkers must detect each of them.
 
 use bytes::Bytes;
-use quorate::core::sim::verify::history::{Answer, Call, History, Operation, Outcome};
 use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
+use quorate_verify::history::{Answer, Call, History, Operation, Outcome};
 
 /// Changes a history. Returns false if the history contains nothing to change.
 type Mutation = fn(&mut History) -> bool;

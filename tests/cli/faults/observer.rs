@@ -4,8 +4,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate::core::sim::verify::history::LedgerRevision;
 use quorate_proto::etcdserverpb::WatchResponse;
+use quorate_verify::history::LedgerRevision;
 use tokio::time::timeout;
 
 use super::context::RunContext;

@@ -3,9 +3,7 @@
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use quorate::core::sim::verify::history::{
-    History, LedgerRevision, Moment, ObservedHash, Operation, Outcome, Start, WatchStream,
-};
+use quorate_verify::history::{History, LedgerRevision, Moment, ObservedHash, Operation, Outcome, Start, WatchStream};
 use tonic::Status;
 
 /// Errors that prove that a request changed nothing. After any other error it may have been

@@ -2,11 +2,11 @@
 
 use std::{env, io::Write, sync::Arc, time::Duration};
 
-use quorate::core::sim::verify::{
+use quorate_proto::etcdserverpb::{LeaseLeasesRequest, PutRequest};
+use quorate_verify::{
     check::Quiet,
     history::{Answer, Call, History, LedgerRevision, Moment, Operation, Outcome},
 };
-use quorate_proto::etcdserverpb::{LeaseLeasesRequest, PutRequest};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},

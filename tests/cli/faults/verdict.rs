@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path, time::Duration};
 
-use quorate::core::sim::verify::{
-    check::{Options, Quiet, check_all},
-    history::{Call, History, LedgerRevision, ObservedHash, Operation, Outcome},
-};
 use quorate_proto::{
     etcdserverpb::{DeleteRangeRequest, PutRequest},
     mvccpb::{Event, event::EventType},
+};
+use quorate_verify::{
+    check::{Options, Quiet, check_all},
+    history::{Call, History, LedgerRevision, ObservedHash, Operation, Outcome},
 };
 use tokio::time::timeout;
 

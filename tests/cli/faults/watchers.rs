@@ -4,11 +4,11 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use quorate::core::sim::verify::history::WatchStream;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_create_request::FilterType,
     watch_request::RequestUnion,
 };
+use quorate_verify::history::WatchStream;
 use rand::Rng;
 use tokio::{
     sync::mpsc,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate::core::storage::{
+use quorate_storage::{
     backend::{Durable, Table},
     data_dir::DataDir,
 };

@@ -22,7 +22,7 @@ mod under_load;
 
 use std::{path::PathBuf, process::Output, sync::Arc, time::Duration};
 
-use quorate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
+use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
 use tempfile::TempDir;
 use tokio::process::Command;
 use tonic::transport::{Channel, Endpoint};

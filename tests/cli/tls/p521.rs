@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use quorate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
+use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::Command,

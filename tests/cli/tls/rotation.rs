@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use quorate::core::security::tls::ClientTls;
+use quorate_core::security::tls::ClientTls;
 use tokio::task::JoinSet;
 
 use super::{Authority, Kit, Leaf, dial};

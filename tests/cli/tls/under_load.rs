@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate::core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
+use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::{
     etcdserverpb::{PutRequest, RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion},
     peer::{ClusterQuery, peer_client::PeerClient},

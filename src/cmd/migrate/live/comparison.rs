@@ -26,13 +26,11 @@ use super::{
     follower::{Lost, Watch},
     source::Source,
 };
-use crate::{
-    cmd::{
-        error::{CliError, Kind, note},
-        snapshot::failure,
-    },
-    core::offline::backup::FileHash,
+use crate::cmd::{
+    error::{CliError, Kind, note},
+    snapshot::failure,
 };
+use quorate_core::offline::backup::FileHash;
 
 /// How long to wait for changes of the source before the snapshot is checked again.
 const IDLE: Duration = Duration::from_millis(50);

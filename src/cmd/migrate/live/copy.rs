@@ -18,13 +18,11 @@ use super::{
     source::Source,
     target::{CHUNK_BYTES, Target},
 };
-use crate::{
-    cmd::{
-        error::{CliError, Kind, note},
-        snapshot::failure,
-    },
-    core::offline::backup::{SnapshotContents, position},
+use crate::cmd::{
+    error::{CliError, Kind, note},
+    snapshot::failure,
 };
+use quorate_core::offline::backup::{SnapshotContents, position};
 
 /// Revisions from which a snapshot is faster than a watch, once per command. etcd sends about 5,000 revisions per
 /// second to a watch that is behind, and reads all that is left for each thousand.

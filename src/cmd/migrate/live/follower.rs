@@ -20,14 +20,12 @@ use super::{
     source::refused,
     target::{CHUNK_BYTES, Chunk},
 };
-use crate::{
-    cmd::{
-        client::{Client, RpcError, require_leader},
-        error::{CliError, Kind, note},
-        rpc_error,
-    },
-    core::offline::backup::record,
+use crate::cmd::{
+    client::{Client, RpcError, require_leader},
+    error::{CliError, Kind, note},
+    rpc_error,
 };
+use quorate_core::offline::backup::record;
 
 /// Why a watch has ended. Another one may succeed.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use quorate_proto::migration::{Kept, Position, Record};
 
 use super::target::Chunk;
-use crate::core::offline::backup::{SnapshotContents, SnapshotError};
+use quorate_core::offline::backup::{SnapshotContents, SnapshotError};
 
 /// Records that are compared in one step.
 const KEPT_RECORDS_MAX: usize = 20_000;

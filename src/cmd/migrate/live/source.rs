@@ -17,16 +17,14 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::{PATIENCE, follower::open_watch};
-use crate::{
-    cmd::{
-        client::{Client, Connection, Retry, RpcError},
-        context::Context,
-        error::CliError,
-        rpc_error,
-        snapshot::save,
-    },
-    core::offline::backup::SnapshotContents,
+use crate::cmd::{
+    client::{Client, Connection, Retry, RpcError},
+    context::Context,
+    error::CliError,
+    rpc_error,
+    snapshot::save,
 };
+use quorate_core::offline::backup::SnapshotContents;
 
 /// Requests for leases at a time.
 const LEASES_IN_FLIGHT: usize = 64;

@@ -7,14 +7,12 @@ use quorate_proto::{
 use tokio::time::Instant;
 
 use super::follower::parts;
-use crate::{
-    cmd::{
-        args::global::Global,
-        client::{Client, Retry, RpcError},
-        error::{CliError, Kind},
-    },
-    core::offline::backup::position,
+use crate::cmd::{
+    args::global::Global,
+    client::{Client, Retry, RpcError},
+    error::{CliError, Kind},
 };
+use quorate_core::offline::backup::position;
 
 /// Bytes of records in one step.
 pub const CHUNK_BYTES: usize = 1 << 20;

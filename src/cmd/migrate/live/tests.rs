@@ -23,23 +23,22 @@ use super::{
     snapshot_parts::{Part, SnapshotReader},
     target::Chunk,
 };
-use crate::core::{
+use quorate_core::offline::backup::SnapshotContents;
+use quorate_raft::{Committed, EntryKind};
+use quorate_state::{
+    apply::{Applier, ClosedGeneration, Command, Proposal, Reads, Reply, SharedState},
+    auth::Author,
+    etcd::export,
     key_range::KeyRange,
-    offline::backup::SnapshotContents,
-    raft::{Committed, EntryKind},
-    revision::Revision,
-    state::{
-        apply::{Applier, ClosedGeneration, Command, Proposal, Reads, Reply, SharedState},
-        auth::Author,
-        etcd::export,
-        mvcc::{ChangeKind, Flush, RangeOptions, SweepSpan, decode_record, hash_kv, plan_sweep, run_range},
-        refusal::Refusal,
-    },
-    storage::{
-        backend::{Backend, Durable, MemoryStore},
-        bbolt::{measure, write},
-    },
+    mvcc::{ChangeKind, Flush, RangeOptions, SweepSpan, decode_record, hash_kv, plan_sweep, run_range},
+    refusal::Refusal,
 };
+use quorate_storage::{
+    backend::{Backend, Durable},
+    bbolt::{measure, write},
+    revision::Revision,
+};
+use quorate_testing::MemoryStore;
 
 const SESSION: u64 = 7;
 const SOURCE: u64 = 9;

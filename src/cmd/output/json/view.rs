@@ -4,11 +4,9 @@
 //! of a transaction. Parts that are plain messages are written by [`JsonMessage`].
 
 use super::{Json, encode, plain};
-use crate::{
-    cmd::{error::CliError, output},
-    core::{message_json::JsonMessage, offline::backup},
-};
+use crate::cmd::{error::CliError, output};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use quorate_core::{message_json::JsonMessage, offline::backup};
 use quorate_proto::etcdserverpb::{self as pb, response_op::Response};
 use serde::Serialize;
 use std::io::Write;

@@ -30,11 +30,9 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{endpoints::file, listener::Listener, process};
-use crate::{
-    cmd::{error::CliError, key, serve::notify::notify_ready},
-    core::config::LogLevel,
-};
+use crate::cmd::{error::CliError, key, serve::notify::notify_ready};
 use flags::Flags;
+use quorate_core::config::LogLevel;
 use server::{Port, Services};
 
 /// Forward gRPC calls to a cluster, with a cache, merged watches and a namespace

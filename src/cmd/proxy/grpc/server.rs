@@ -13,12 +13,10 @@ use hyper_util::{
 use tonic::body::Body;
 
 use super::{Proxy, calls, pages};
-use crate::{
-    cmd::proxy::listener::Listener,
-    core::security::tls::{
-        ServerTls, Socket, Stream,
-        accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
-    },
+use crate::cmd::proxy::listener::Listener;
+use quorate_core::security::tls::{
+    ServerTls, Socket, Stream,
+    accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
 
 /// What a port serves.

@@ -35,10 +35,8 @@ use super::{
     flags::Flags,
     wire::{Call, MEMBER_LIST, REQUIRE_LEADER, Unchanged, decode},
 };
-use crate::{
-    cmd::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_error},
-    core::security::tls::connect::Connector,
-};
+use crate::cmd::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_error};
+use quorate_core::security::tls::connect::Connector;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A member that does not answer a check in this time is left, if another one answers.

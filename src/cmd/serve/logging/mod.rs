@@ -25,7 +25,7 @@ use self::{
     queue::Queue,
     sink::Sink,
 };
-use crate::core::config::LogLevel as Level;
+use quorate_core::config::LogLevel as Level;
 
 /// Target of events that end the server. They have the level `fatal` and are logged at every
 /// `--log-level`.

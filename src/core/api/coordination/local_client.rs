@@ -16,7 +16,7 @@ use super::{
     super::{kv, lease::LeaseService},
     refusal::relayed,
 };
-use crate::core::{
+use crate::{
     api::{
         grpc::{credentials::RequestCredentials, metadata::check_metadata},
         kv::{
@@ -29,9 +29,9 @@ use crate::core::{
         ServerHandle,
         watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
     },
-    state::mvcc::KvList,
     watch::{Events, Filters, Notice, WatchSpec},
 };
+use quorate_state::mvcc::KvList;
 
 /// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7.
 const LEASE_TTL_SECS: i64 = 60;
@@ -172,7 +172,7 @@ impl CallerClient {
 
     /// The response header at a revision.
     fn header(&self, revision: i64) -> ResponseHeader {
-        crate::core::api::grpc::header::at(self.server(), revision).unwrap_or_default()
+        crate::api::grpc::header::at(self.server(), revision).unwrap_or_default()
     }
 }
 

@@ -15,7 +15,7 @@ use super::{
     queue_entry::Queue,
     refusal::Refusal,
 };
-use crate::core::{api::grpc::error::ApiError, watch::Filters};
+use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// Leaders that may wait for a slow client. It delays only its own stream.
 const LEADERS_AHEAD: usize = 1;

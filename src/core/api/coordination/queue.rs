@@ -12,7 +12,7 @@ use super::{
     queue_entry::{Queue, QueueEntry, get, resign},
     refusal::Refusal,
 };
-use crate::core::{api::grpc::error::ApiError, watch::Filters};
+use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// The caller's key in a queue.
 pub struct Joined {

@@ -54,7 +54,7 @@ pub fn relayed(status: &Status) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::api::grpc::error::ApiError;
+    use crate::api::grpc::error::ApiError;
 
     #[test]
     fn refusals_of_the_store_lose_their_code_and_faults_keep_it() {

@@ -11,13 +11,13 @@ use std::borrow::Cow;
 use tonic::Status;
 
 use super::{credentials::RequestCredentials, error::ApiError};
-use crate::core::{
+use crate::{
     security::{audit::Change, users::Caller},
     server::{ServerHandle, Stages, Unavailable},
-    state::{
-        apply::{Command, Reply},
-        refusal::Refusal,
-    },
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    refusal::Refusal,
 };
 
 /// Checks a request, proposes its command, and waits until that is applied here or refused.

@@ -12,17 +12,17 @@ use http::{Extensions, HeaderMap};
 use tonic::Status;
 
 use super::error::ApiError;
-use crate::core::{
+use crate::{
     listener::{connection_info::ConnectionInfo, connections::Usage},
     security::{
         tls::PeerCertificate,
         users::{Caller, Source},
     },
     server::{ReadShare, ServerHandle, WriteQueue, login::Credentials},
-    state::{
-        auth::{AuthStore, Author},
-        refusal::AuthRefusal,
-    },
+};
+use quorate_state::{
+    auth::{AuthStore, Author},
+    refusal::AuthRefusal,
 };
 
 /// Metadata that marks calls of the JSON gateway. Their certificate is the gateway's, not the
@@ -137,7 +137,7 @@ impl RequestCredentials {
             return self.caller(server).await;
         }
         let caller = self.caller(server).await?;
-        check(&server.state().auth.read(), &caller.author)?;
+        check(&server.state().auth.read(), &caller.author).map_err(ApiError::from)?;
         Ok(caller)
     }
 

@@ -3,14 +3,12 @@
 
 use tonic::{Code, Status};
 
-use crate::core::{
-    server::{ServerHandle, Unavailable, login::LoginError},
-    state::{
-        apply::Reply,
-        refusal::{AuthRefusal, MigrationRefusal, QuotaRefusal, Refusal},
-    },
-    storage::backend::BackendError,
+use crate::server::{ServerHandle, Unavailable, login::LoginError};
+use quorate_state::{
+    apply::Reply,
+    refusal::{AuthRefusal, MigrationRefusal, QuotaRefusal, Refusal},
 };
+use quorate_storage::backend::BackendError;
 
 /// Begins the text of each refusal by the quota of a prefix.
 pub const PREFIX_QUOTA_EXCEEDED: &str = "quorate: prefix quota exceeded";
@@ -341,28 +339,16 @@ impl From<AuthRefusal> for ApiError {
     }
 }
 
-impl From<AuthRefusal> for Status {
-    fn from(refusal: AuthRefusal) -> Self {
-        ApiError::from(refusal).into()
-    }
-}
-
 impl From<LoginError> for Status {
     fn from(error: LoginError) -> Self {
         match error {
-            LoginError::Refused(refusal) => refusal.into(),
+            LoginError::Refused(refusal) => ApiError::from(refusal).into(),
             LoginError::Unavailable(error) => error.into(),
             LoginError::InvalidToken => ApiError::InvalidAuthToken.into(),
             LoginError::VerifyOnly => ApiError::VerifyOnlyKey.into(),
             LoginError::PasswordTooLong => ApiError::PasswordTooLong.into(),
             LoginError::Internal(text) => Self::internal(format!("quorate: {text}")),
         }
-    }
-}
-
-impl From<Refusal> for Status {
-    fn from(refusal: Refusal) -> Self {
-        ApiError::from(refusal).into()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::core::server::ServerHandle;
+use crate::server::ServerHandle;
 
 /// The fields of a response header that do not depend on the request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

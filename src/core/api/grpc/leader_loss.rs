@@ -22,7 +22,7 @@ use tokio::{
 use tonic::{Status, body::Body};
 
 use super::{error::ApiError, header::LeaderWatch, unary::GrpcBody};
-use crate::core::clock;
+use crate::clock;
 
 /// Streams end after this number of polls in a row without a leader. Source: etcd 3.7.
 const LEADERLESS_POLLS_MAX: u32 = 3;

@@ -4,7 +4,7 @@ use http::HeaderMap;
 use tonic::{Request, Status};
 
 use super::{credentials::RequestCredentials, error::ApiError, leader_loss::requires_leader};
-use crate::core::server::{ServerHandle, Stage};
+use crate::server::{ServerHandle, Stage};
 
 /// Checks the metadata of a request, and splits it into credentials and message.
 ///

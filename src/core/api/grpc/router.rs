@@ -30,7 +30,7 @@ use super::{
     leader_loss::{LeaderLoss, requires_leader},
     unary::{GrpcBody, HttpFuture},
 };
-use crate::core::{
+use crate::{
     api::{
         auth::AuthService,
         cluster::ClusterService,
@@ -114,7 +114,7 @@ where
 /// Whether a learner may serve the method. It serves only its own, possibly outdated data, and its
 /// status.
 ///
-/// [`crate::core::api::kv::range::range`] refuses linearizable ranges on a learner. Source: etcd 3.7.
+/// [`crate::api::kv::range::range`] refuses linearizable ranges on a learner. Source: etcd 3.7.
 fn may_serve_as_learner(path: &str) -> bool {
     matches!(path, "/etcdserverpb.KV/Range" | "/etcdserverpb.Maintenance/Status" | "/etcdserverpb.Maintenance/Snapshot")
 }

@@ -8,10 +8,8 @@ use quorate_proto::etcdserverpb::{
 use tonic::Status;
 
 use super::error::{ApiError, read_fault};
-use crate::core::{
-    server::{ServerHandle, Space},
-    state::{alarm::AlarmKind, apply::Command},
-};
+use crate::server::{ServerHandle, Space};
+use quorate_state::{alarm::AlarmKind, apply::Command};
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
@@ -46,7 +44,7 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
             }
             Space::DiskFull => {
                 // The log may hold the space. It is cut only together with a new entry.
-                server.propose(Command::Alarm(AlarmRequest::default())).await??;
+                server.propose(Command::Alarm(AlarmRequest::default())).await?.map_err(ApiError::from)?;
                 return Err(ApiError::NoSpace.into());
             }
             Space::QuotaFull => {

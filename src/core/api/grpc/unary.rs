@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::blocking::run_blocking;
-use crate::core::{
+use crate::{
     api::kv::range_parts::RangeParts,
     server::{Reservation, Unavailable},
 };
@@ -379,7 +379,7 @@ mod tests {
     #[test]
     fn damaged_messages_are_decoded_or_refused() {
         let request = PutRequest { key: "k".into(), value: vec![7; 40].into(), lease: -1, ..PutRequest::default() };
-        crate::mangle::never_panics(&[framed(&request), framed(&PutRequest::default())], |bytes| {
+        quorate_testing::mangle::never_panics(&[framed(&request), framed(&PutRequest::default())], |bytes| {
             if let Ok(request) = read(bytes.to_vec(), 4096) {
                 assert_eq!(PutRequest::decode(request.encode_to_vec().as_slice()).unwrap(), request);
             }

@@ -5,16 +5,16 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-use crate::core::{
+use crate::{
     api::grpc::error::read_fault,
-    key_range::KeyRange,
     listener::http::{AlarmKind, FactFuture, HealthFacts},
     server::{ServerHandle, metrics::Metrics, watch::watch_loop::WatchHandle},
-    state::{
-        alarm,
-        mvcc::{RangeOptions, run_range},
-        refusal::Refusal,
-    },
+};
+use quorate_state::{
+    alarm,
+    key_range::KeyRange,
+    mvcc::{RangeOptions, run_range},
+    refusal::Refusal,
 };
 
 /// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::core::{
+use crate::{
     api::grpc::credentials::RequestCredentials,
     config::LogLevel,
     listener::{

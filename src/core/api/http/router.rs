@@ -2,8 +2,8 @@
 //!
 //! | path | service |
 //! |---|---|
-//! | `/v3/`, `/v3beta/`, `/openapi.json` | [`gateway`](crate::core::api::json_gateway): the client API as JSON |
-//! | `/v2/` | [`v2`](crate::core::api::v2): the HTTP keys API |
+//! | `/v3/`, `/v3beta/`, `/openapi.json` | [`gateway`](crate::api::json_gateway): the client API as JSON |
+//! | `/v2/` | [`v2`](crate::api::v2): the HTTP keys API |
 //! | `/config/local/log` | [`LogLevelService`] |
 //! | other | [`HttpService`]: health, metrics and versions |
 
@@ -16,7 +16,7 @@ use http::{
 };
 
 use super::log_level::LogLevelService;
-use crate::core::{
+use crate::{
     api::{json_gateway::Gateway, v2::KeysApi},
     listener::{
         accept::BoxError,

@@ -4,7 +4,7 @@ use http::{HeaderValue, Response, StatusCode, header::WWW_AUTHENTICATE};
 use serde::Serialize;
 use tonic::{Code, Status};
 
-use crate::core::listener::http::{Body, JSON, complete};
+use crate::listener::http::{Body, JSON, complete};
 
 /// The body of an error.
 #[derive(Serialize)]

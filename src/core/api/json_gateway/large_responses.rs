@@ -28,7 +28,7 @@ use super::{
     responses::{join, poll_data},
     undecodable,
 };
-use crate::core::{
+use crate::{
     listener::{
         accept::BoxError,
         connections::{UnreadCharge, Usage},

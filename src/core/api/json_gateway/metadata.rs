@@ -12,7 +12,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
 use tonic::Status;
 
-use crate::core::listener::grpc_timeout::parse_timeout;
+use crate::listener::grpc_timeout::parse_timeout;
 
 /// The metadata for a call.
 pub fn of(headers: &HeaderMap) -> HeaderMap {

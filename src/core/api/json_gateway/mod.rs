@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The services check permissions and limits, and metrics count the calls, as for gRPC. The mapping
-//! between JSON and protobuf is in [`message_json`](crate::core::message_json).
+//! between JSON and protobuf is in [`message_json`](crate::message_json).
 //!
 //! - A **unary** call takes one JSON object and returns one.
 //! - A **stream** takes any number of objects and returns a line for each response:
@@ -50,7 +50,7 @@ use super::grpc::{
     router::GrpcRouter,
     unary::{GrpcBody, NESTED_BYTES_MAX, decode_aside},
 };
-use crate::core::{
+use crate::{
     limits,
     listener::{
         accept::{BoxError, ConnectionLimits},

@@ -12,7 +12,7 @@ use prost_types::{
 use serde_json::{Value, json};
 
 use super::routes;
-use crate::core::{limits, message_json::Method};
+use crate::{limits, message_json::Method};
 
 pub const PATH: &str = "/openapi.json";
 
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn committed_document_is_current() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/openapi.json");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/openapi.json");
         let is_current = fs::read_to_string(path).is_ok_and(|committed| committed == document());
         assert!(is_current, "run a server and `curl localhost:2379{PATH} -o docs/openapi.json`");
     }

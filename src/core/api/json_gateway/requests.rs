@@ -12,7 +12,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use http_body::Body;
 use tonic::Status;
 
-use crate::core::{
+use crate::{
     listener::{
         accept::BoxError,
         unfinished_requests::{UnfinishedRequest, UnfinishedRequests},

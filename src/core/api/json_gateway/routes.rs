@@ -4,7 +4,7 @@ use std::{collections::HashMap, sync::LazyLock};
 
 use http::Uri;
 
-use crate::core::message_json::Method;
+use crate::message_json::Method;
 
 /// A path, without `/v3/`, and its method.
 pub const PATHS: &[(&str, &str, &str)] = &[

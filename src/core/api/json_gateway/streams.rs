@@ -28,7 +28,7 @@ use super::{
     routes::Route,
     streamed, undecodable,
 };
-use crate::core::{
+use crate::{
     api::grpc::unary::GrpcBody,
     listener::{
         accept::BoxError,

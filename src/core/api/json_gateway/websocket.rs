@@ -49,7 +49,7 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::Gateway;
-use crate::core::listener::{
+use crate::listener::{
     accept::BoxError,
     connection_info::ConnectionInfo,
     connections::Usage,

@@ -11,7 +11,7 @@ use prost::{
 };
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::core::state::{
+use quorate_state::{
     apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
     mvcc::{KVS_FIELD, KvList},
 };

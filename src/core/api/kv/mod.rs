@@ -44,16 +44,16 @@ use super::grpc::{
         ANY_SIZE, GrpcBody, HttpFuture, NESTED_BYTES_MAX, Reserved, UnaryBody, UnaryResponse, encode_body, read_message, respond,
     },
 };
-use crate::core::{
-    key_range::KeyRange,
+use crate::{
     limits,
     listener::connection_info::ConnectionInfo,
     server::{ReadShare, ServerHandle, Stage, WAIT_MAX},
-    state::{
-        apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
-        mvcc::{RangeBudget, fits_in_budget},
-        refusal::Refusal,
-    },
+};
+use quorate_state::{
+    apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
+    key_range::KeyRange,
+    mvcc::{RangeBudget, fits_in_budget},
+    refusal::Refusal,
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients. Their
@@ -202,7 +202,7 @@ pub async fn put(server: ServerHandle, credentials: RequestCredentials, request:
         }
         credentials.caller(&server).await
     };
-    match audited::propose(&server, &credentials, request, check, Command::Put).await?? {
+    match audited::propose(&server, &credentials, request, check, Command::Put).await?.map_err(ApiError::from)? {
         Reply::Op(OpReply::Put(reply)) => Ok(PutResponse::new(header::at(&server, reply.revision), reply)),
         reply => Err(missing_reply(&reply)),
     }
@@ -226,7 +226,7 @@ pub async fn delete_range(
         }
         Ok(caller)
     };
-    match audited::propose(&server, &credentials, request, check, Command::DeleteRange).await?? {
+    match audited::propose(&server, &credentials, request, check, Command::DeleteRange).await?.map_err(ApiError::from)? {
         Reply::Op(OpReply::Delete(reply)) => Ok(DeleteRangeResponse::new(header::at(&server, reply.revision), reply)),
         reply => Err(missing_reply(&reply)),
     }
@@ -242,7 +242,7 @@ async fn check_deleted_size(server: &ServerHandle, share: Option<&ReadShare>, ra
             let mut left = budget;
             fits_in_budget(view, &range, &mut left)
         });
-        Ok(read.map_err(|error| read_fault(&on_thread, error))?.map_err(Refusal::from)?.0)
+        Ok(read.map_err(|error| read_fault(&on_thread, error))?.map_err(Refusal::from).map_err(ApiError::from)?.0)
     };
     if fits(INLINE_READ)? {
         return Ok(());
@@ -284,7 +284,7 @@ async fn reserved_txn(
         }
         credentials.caller(&server).await
     };
-    match audited::propose(&server, &credentials, request, check, Command::Txn).await?? {
+    match audited::propose(&server, &credentials, request, check, Command::Txn).await?.map_err(ApiError::from)? {
         Reply::Op(OpReply::Txn(reply)) => {
             let response = TxnResponse::new(header::at(&server, reply.revision), reply);
             Ok(Reserved(response, server.response_budget().reservation()))
@@ -323,7 +323,7 @@ async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Resul
             }
             Ok(true)
         });
-        Ok(read.map_err(|error| read_fault(&on_thread, error))?.map_err(Refusal::from)?.0)
+        Ok(read.map_err(|error| read_fault(&on_thread, error))?.map_err(Refusal::from).map_err(ApiError::from)?.0)
     };
     if run_blocking(fits).await? { Ok(()) } else { Err(ApiError::RequestTooLarge.into()) }
 }
@@ -367,7 +367,7 @@ async fn read_txn(
     let on_thread = server.clone();
     let run = move |budget| -> Result<Option<TxnReply>, Status> {
         let ran = run_read_txn(on_thread.store(), &request, budget);
-        Ok(ran.map_err(|error| read_fault(&on_thread, error))??)
+        Ok(ran.map_err(|error| read_fault(&on_thread, error))?.map_err(ApiError::from)?)
     };
     let mut reservation = server.response_budget().reservation();
     let mut reply = None;
@@ -431,7 +431,7 @@ pub async fn compact(
         let wanted = revision.min(server.store().compact_revision());
         let _ = server.clock().timeout(server.limits().request_timeout * 10, server.sweep().reached(wanted)).await;
     }
-    match outcome? {
+    match outcome.map_err(ApiError::from)? {
         Reply::Compacted { revision } => Ok(CompactionResponse { header: header::at(&server, revision) }),
         reply => Err(unexpected_reply(&reply)),
     }

@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::RangeRequest;
 use tonic::Status;
 
 use super::{encoding::RangeResponse, range_parts::RangeParts, validate};
-use crate::core::{
+use crate::{
     api::grpc::{
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
@@ -19,12 +19,12 @@ use crate::core::{
         unary::{Reserved, UnaryBody, UnaryResponse, body_from_pieces, body_in_parts, encode_body},
     },
     server::{PinnedRecords, ReadShare, Reservation, ServerHandle, Stage},
-    state::{
-        apply::{RangeReply, range_options},
-        auth::{AuthStore, Author},
-        mvcc::{Admission, RangeBudget, ResultSize, run_range_if},
-        refusal::Refusal,
-    },
+};
+use quorate_state::{
+    apply::{RangeReply, range_options},
+    auth::{AuthStore, Author},
+    mvcc::{Admission, RangeBudget, ResultSize, run_range_if},
+    refusal::Refusal,
 };
 
 /// Limits for reads on a thread that serves clients. Larger reads run on a thread for blocking
@@ -190,7 +190,7 @@ fn read(
         let records = (bytes > 0).then(|| (PinnedRecords::new(store, server.sweep(), view.upper().main, revisions), bytes));
         Ok(Some((found, records)))
     });
-    let (found, revision) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from)?;
+    let (found, revision) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from).map_err(ApiError::from)?;
     Ok(found.map(|(found, records)| Found {
         reply: RangeReply { revision, kvs: found.kvs, more: found.more, count: found.count },
         records,

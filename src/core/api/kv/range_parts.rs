@@ -15,7 +15,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::core::{
+use crate::{
     api::grpc::{blocking::run_blocking, error::read_fault},
     listener::connections::{UnreadCharge, Usage},
     server::{PinnedRecords, ServerHandle},

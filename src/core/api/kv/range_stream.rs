@@ -21,7 +21,8 @@ use super::{
     encoding::{RangeResponse, RangeStreamResponse},
     validate,
 };
-use crate::core::{
+use crate::api::grpc::error::ApiError;
+use crate::{
     api::grpc::{
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
@@ -31,14 +32,14 @@ use crate::core::{
     },
     listener::connections::UnreadCharge,
     server::ServerHandle,
-    state::{
-        apply::{RangeReply, range_options},
-        auth::{AuthStore, Author},
-        mvcc::{KvList, RangeOptions, Scan, View, decode_record, run_range},
-        refusal::Refusal,
-    },
-    storage::backend::BackendError,
 };
+use quorate_state::{
+    apply::{RangeReply, range_options},
+    auth::{AuthStore, Author},
+    mvcc::{KvList, RangeOptions, Scan, View, decode_record, run_range},
+    refusal::Refusal,
+};
+use quorate_storage::backend::BackendError;
 
 /// Maximum number of keys in the first chunk.
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -114,7 +115,7 @@ struct Progress {
 
 impl Progress {
     fn begin(server: &ServerHandle, request: &RangeRequest) -> Result<Self, Status> {
-        let (view, current) = server.store().view_at(request.revision).map_err(Refusal::from)?;
+        let (view, current) = server.store().view_at(request.revision).map_err(Refusal::from).map_err(ApiError::from)?;
         let options = range_options(request);
         Ok(Self {
             limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX),
@@ -138,7 +139,7 @@ impl Progress {
         let is_last = self.sent + wanted == self.limit || count_only;
         let part = RangeOptions { range: self.options.range.starting_at(self.from.clone()), ..self.options.clone() };
         let read = server.store().read_at(self.pinned, |view| read_chunk(view, &part, wanted, is_last));
-        let (chunk, _) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from)?;
+        let (chunk, _) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from).map_err(ApiError::from)?;
         self.sent += chunk.kvs.len();
         let bytes = chunk.kvs.frames().len();
         match chunk.next {
@@ -188,7 +189,7 @@ async fn send_all(
         drop(turn);
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {
-            server.state().auth.read().check_auth_revision(revision)?;
+            server.state().auth.read().check_auth_revision(revision).map_err(ApiError::from)?;
         }
         slot.send((Ok(RangeStreamResponse { range_response: Some(response) }), charge));
         if is_last {
@@ -246,14 +247,12 @@ mod tests {
     use quorate_proto::etcdserverpb::AuthRoleAddRequest;
 
     use super::*;
-    use crate::core::{
-        server::isolated_server,
-        state::{
-            auth::AuthCommand,
-            mvcc::{WriteTxn, WriterDisk},
-        },
-        storage::backend::Generation,
+    use crate::server::isolated_server;
+    use quorate_state::{
+        auth::AuthCommand,
+        mvcc::{WriteTxn, WriterDisk},
     };
+    use quorate_storage::backend::Generation;
 
     /// The client's permission may be revoked while it reads.
     #[tokio::test]

@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::{
 };
 
 use super::duplicate_keys::has_duplicate_key;
-use crate::core::api::grpc::error::ApiError;
+use crate::api::grpc::error::ApiError;
 
 type Verdict = Result<(), ApiError>;
 
@@ -140,7 +140,7 @@ mod tests {
                 deep = around;
             }
         }
-        crate::mangle::never_panics(&[outer.encode_to_vec(), deep], |bytes| {
+        quorate_testing::mangle::never_panics(&[outer.encode_to_vec(), deep], |bytes| {
             if let Ok(request) = TxnRequest::decode(bytes) {
                 _ = txn(&request, 128);
             }

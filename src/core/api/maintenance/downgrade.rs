@@ -8,15 +8,15 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::core::{
+use crate::{
     api::{
         grpc::{audited, credentials::RequestCredentials, error::ApiError, header},
         storage::check_upgraded,
     },
     security::audit::Change,
     server::ServerHandle,
-    state::apply::Command,
 };
+use quorate_state::apply::Command;
 
 /// Serves `Downgrade`.
 pub async fn downgrade(
@@ -45,7 +45,8 @@ pub async fn downgrade(
     if let Some(change) = change {
         check_upgraded(server)?;
         audited::propose(server, credentials, change, async |_: &DowngradeInfoSetRequest| Ok(caller), Command::Downgrade)
-            .await??;
+            .await?
+            .map_err(ApiError::from)?;
     }
     Ok(DowngradeResponse { header: header::at(server, 0), version: format!("{major}.{minor}") })
 }

@@ -21,15 +21,15 @@ use super::grpc::{
     header,
     metadata::accept_request,
 };
-use crate::core::{
+use crate::{
     limits,
     security::audit::Change,
     server::{ServerHandle, now},
-    state::{
-        apply::{Command, Reply},
-        mvcc::{hash_kv, hash_state},
-        refusal::Refusal,
-    },
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    mvcc::{hash_kv, hash_state},
+    refusal::Refusal,
 };
 
 /// Interval of the checks whether a transfer of leadership is complete.
@@ -81,7 +81,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             AlarmAction::Get => credentials.require_user(&self.server).await,
             AlarmAction::Activate | AlarmAction::Deactivate => credentials.require_root(&self.server).await,
         };
-        match audited::propose(&self.server, &credentials, request, check, Command::Alarm).await?? {
+        match audited::propose(&self.server, &credentials, request, check, Command::Alarm).await?.map_err(ApiError::from)? {
             Reply::Alarms { revision, raised } => {
                 let alarms = raised
                     .into_iter()
@@ -140,7 +140,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let hash = run_blocking(move || {
             let _timer = server.metrics().hash_duration.start_timer();
             let hashed = hash_state(server.store()).map_err(|error| read_fault(&server, error))?;
-            Ok(hashed.map_err(Refusal::from)?)
+            Ok(hashed.map_err(Refusal::from).map_err(ApiError::from)?)
         })
         .await?;
         Ok(Response::new(HashResponse { header: header::at(&self.server, 0), hash }))
@@ -157,7 +157,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let hash = run_blocking(move || {
             let _timer = server.metrics().hash_rev_duration.start_timer();
             let hashed = hash_kv(server.store(), revision).map_err(|error| read_fault(&server, error))?;
-            Ok(hashed.map_err(Refusal::from)?)
+            Ok(hashed.map_err(Refusal::from).map_err(ApiError::from)?)
         })
         .await?;
         Ok(Response::new(HashKvResponse {

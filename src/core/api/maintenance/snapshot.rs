@@ -26,19 +26,19 @@ use tokio::{
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
 
-use crate::core::{
+use crate::{
     api::grpc::error::read_fault,
     background, limits,
     peer::SnapshotSource,
     server::{BackendSnapshotSource, ServerHandle, now},
-    state::{
-        apply::read_applied,
-        etcd::{EtcdFileError, export},
-    },
-    storage::{
-        backend::DurableRead,
-        bbolt::{BboltError, digest::DigestWriter, measure, write},
-    },
+};
+use quorate_state::{
+    apply::read_applied,
+    etcd::{EtcdFileError, export},
+};
+use quorate_storage::{
+    backend::DurableRead,
+    bbolt::{BboltError, digest::DigestWriter, measure, write},
 };
 
 /// Snapshots that are sent at a time. Further requests are refused.

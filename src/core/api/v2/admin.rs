@@ -15,17 +15,17 @@ use super::{
     error::{Error, Invalid},
     response, roles, users,
 };
-use crate::core::{
+use crate::{
     api::grpc::{audited, credentials::RequestCredentials, error::ApiError},
     listener::http::{JSON, complete},
     security::audit::Change,
     server::ServerHandle,
-    state::{
-        apply::Command,
-        auth::{AuthCommand, AuthStore, GUEST, ROOT},
-        refusal::{AuthRefusal, Refusal},
-        tree::{Action, TreeWrite},
-    },
+};
+use quorate_state::{
+    apply::Command,
+    auth::{AuthCommand, AuthStore, GUEST, ROOT},
+    refusal::{AuthRefusal, Refusal},
+    tree::{Action, TreeWrite},
 };
 
 /// Bytes of a body. This also limits the commands of a request. A larger body is refused.

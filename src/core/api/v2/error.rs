@@ -7,14 +7,14 @@ use serde_json::json;
 use tonic::Status;
 
 use super::response::{self, INDEX};
-use crate::core::{
+use crate::{
     api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
     listener::http::Body,
     server::Unavailable,
-    state::{
-        refusal::{AuthRefusal, Refusal},
-        tree::{Problem, TreeRefusal},
-    },
+};
+use quorate_state::{
+    refusal::{AuthRefusal, Refusal},
+    tree::{Problem, TreeRefusal},
 };
 
 /// The errors of the v3 API that mean wrong or missing credentials.
@@ -157,12 +157,12 @@ impl From<Unavailable> for Error {
 
 impl From<Refusal> for Error {
     fn from(refusal: Refusal) -> Self {
-        Status::from(refusal).into()
+        Status::from(ApiError::from(refusal)).into()
     }
 }
 
 impl From<AuthRefusal> for Error {
     fn from(refusal: AuthRefusal) -> Self {
-        Status::from(refusal).into()
+        Status::from(ApiError::from(refusal)).into()
     }
 }

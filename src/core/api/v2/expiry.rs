@@ -16,22 +16,18 @@ use futures_util::future::join_all;
 use prost::Message;
 
 use super::{read_current, stats::Stats};
-use crate::core::{
-    api::grpc::blocking::run_blocking,
+use crate::{api::grpc::blocking::run_blocking, server::ServerHandle};
+use quorate_state::{
+    alarm::AlarmKind,
+    apply::{Command, Reply},
     key_range::KeyRange,
-    revision::Revision,
-    server::ServerHandle,
-    state::{
-        alarm::AlarmKind,
-        apply::{Command, Reply},
-        mvcc::{MvccStore, View, key_in, value_of},
-        tree::{
-            Action, TreeWrite, path,
-            records::{self, EXPIRY, Expiry, LAST_WRITE},
-        },
+    mvcc::{MvccStore, View, key_in, value_of},
+    tree::{
+        Action, TreeWrite, path,
+        records::{self, EXPIRY, Expiry, LAST_WRITE},
     },
-    storage::backend::Result,
 };
+use quorate_storage::{backend::Result, revision::Revision};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Nodes are kept this much longer, for refreshes in progress and clocks that differ. Together with

@@ -14,19 +14,15 @@ use prost::Message;
 use tokio::sync::mpsc;
 
 use super::read_current;
-use crate::core::{
-    api::grpc::blocking::run_blocking,
-    revision::Revision,
-    server::ServerHandle,
-    state::{
-        mvcc::{View, key_in, value_of},
-        tree::{
-            path,
-            records::{LAST_WRITE, LastWrite},
-        },
+use crate::{api::grpc::blocking::run_blocking, server::ServerHandle};
+use quorate_state::{
+    mvcc::{View, key_in, value_of},
+    tree::{
+        path,
+        records::{LAST_WRITE, LastWrite},
     },
-    storage::backend::BackendError,
 };
+use quorate_storage::{backend::BackendError, revision::Revision};
 
 /// Revisions that may be queued for one wait.
 const QUEUED_MAX: usize = 1000;

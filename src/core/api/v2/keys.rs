@@ -11,7 +11,7 @@ use super::{
     parameters::Parameters,
     read_current, response, wait,
 };
-use crate::core::{
+use crate::{
     api::grpc::{
         audited,
         blocking::run_blocking,
@@ -20,12 +20,12 @@ use crate::core::{
         space_quota::{PUT_COST_BYTES, check_space},
     },
     server::{ReadShare, ServerHandle},
-    state::{
-        apply::{Command, Reply},
-        tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
-    },
-    storage::backend::BackendError,
 };
+use quorate_state::{
+    apply::{Command, Reply},
+    tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
+};
+use quorate_storage::backend::BackendError;
 
 /// Bytes of a listing. A larger one is refused.
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;

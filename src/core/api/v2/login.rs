@@ -8,12 +8,12 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{header::AUTHORIZATION, request::Parts};
 
 use super::error::{Error, Invalid};
-use crate::core::{
+use crate::{
     api::grpc::{audited, credentials::RequestCredentials},
     security::audit::Change,
     server::{ServerHandle, login::Login},
-    state::auth::{Author, GUEST},
 };
+use quorate_state::auth::{Author, GUEST};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {

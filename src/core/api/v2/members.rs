@@ -4,11 +4,11 @@ use http::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::{Answer, Call, error::Error, request::content_type, response};
-use crate::core::{
+use crate::{
     listener::http::{Body, JSON, complete},
     server::ServerHandle,
-    state::membership::Member,
 };
+use quorate_state::membership::Member;
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.
 pub fn machines(server: &ServerHandle) -> Response<Body> {

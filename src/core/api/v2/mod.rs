@@ -37,16 +37,17 @@ use http::{HeaderValue, Request, Response, StatusCode, header::ALLOW, request::P
 
 use self::{admin::Admin, error::Error, feed::Feed, stats::Stats};
 use super::grpc::{credentials::RequestCredentials, error::read_fault};
-use crate::core::{
+use crate::api::grpc::error::ApiError;
+use crate::{
     listener::{
         accept::BoxError,
         http::{Body, failure},
         unfinished_requests::UnfinishedRequests,
     },
     server::{ServerHandle, Stop},
-    state::{mvcc::View, refusal::Refusal},
-    storage::backend::BackendError,
 };
+use quorate_state::{mvcc::View, refusal::Refusal};
+use quorate_storage::backend::BackendError;
 
 /// Attempts of a request while users or roles change. After the last one it is refused.
 const ATTEMPTS_MAX: usize = 4;
@@ -193,5 +194,10 @@ fn route(path: &[u8]) -> Option<(Service, Bytes, &'static str)> {
 
 /// Reads the store at its current revision. Returns the result and this revision.
 fn read_current<T>(server: &ServerHandle, read: impl FnMut(&View) -> Result<T, BackendError>) -> Result<(T, i64), tonic::Status> {
-    Ok(server.store().read_at(0, read).map_err(|error| read_fault(server, error))?.map_err(Refusal::from)?)
+    Ok(server
+        .store()
+        .read_at(0, read)
+        .map_err(|error| read_fault(server, error))?
+        .map_err(Refusal::from)
+        .map_err(ApiError::from)?)
 }

@@ -9,10 +9,8 @@ use super::{
     error::{Error, Invalid},
     request::{content_type, malformed_escape},
 };
-use crate::core::{
-    limits::LEASE_TTL_SECS_MAX,
-    state::tree::{Action, TreeWrite, path},
-};
+use crate::limits::LEASE_TTL_SECS_MAX;
+use quorate_state::tree::{Action, TreeWrite, path};
 
 /// Fields in a query or a form. A request with more is refused.
 const FIELDS_MAX: usize = 1000;

@@ -10,11 +10,11 @@ use jiff::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
-use crate::core::{
+use crate::{
     listener::http::{Body, JSON, complete, failure},
     server::ServerHandle,
-    state::tree::{Event, Node, path},
 };
+use quorate_state::tree::{Event, Node, path};
 
 /// The header with the index of the store.
 pub const INDEX: &str = "x-etcd-index";

@@ -20,7 +20,7 @@ use super::{
     error::{Error, Invalid},
     response,
 };
-use crate::core::state::{
+use quorate_state::{
     auth::{AuthCommand, AuthStore, GUEST, ROOT},
     tree::path,
 };

@@ -6,7 +6,8 @@ use http::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::{Answer, error::Error, response};
-use crate::core::{server::ServerHandle, state::tree::Action};
+use crate::server::ServerHandle;
+use quorate_state::tree::Action;
 
 /// The actions of requests, and the names of their counters.
 const COUNTERS: [(Action, &str); 7] = [

@@ -15,7 +15,7 @@ use super::{
     error::{Error, Invalid},
     response, roles,
 };
-use crate::core::state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
+use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]

@@ -13,14 +13,14 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 
 use super::{Answer, Call, KeysApi, error::Error, feed::Subscription, parameters::Parameters, response};
-use crate::core::{
+use crate::{
     api::grpc::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault},
     listener::http::Body,
     server::{ServerHandle, Stop},
-    state::{
-        auth::Author,
-        tree::{EventFilter, Scope},
-    },
+};
+use quorate_state::{
+    auth::Author,
+    tree::{EventFilter, Scope},
 };
 
 /// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd.

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use bytes::Bytes;
 use tonic::Status;
 
-use crate::core::{api::grpc::credentials::RequestCredentials, server::ServerHandle};
+use crate::{api::grpc::credentials::RequestCredentials, server::ServerHandle};
 
 /// Checks permissions for watchers, once for each when it is created.
 pub trait WatchAccess: Send + Sync + 'static {

@@ -4,7 +4,7 @@
 use bytes::BufMut;
 use prost::encoding::{encode_varint, encoded_len_varint};
 
-use crate::core::{
+use crate::{
     api::grpc::{header::MemberFacts, raw_codec::RawMessage},
     watch::{Delivery, Notice, fragments},
 };
@@ -135,7 +135,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::core::watch::{Events, Rejection};
+    use crate::watch::{Events, Rejection};
 
     const FACTS: MemberFacts = MemberFacts { cluster_id: u64::MAX, member_id: 7, raft_term: 300 };
 

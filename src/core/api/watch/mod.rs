@@ -48,7 +48,7 @@ use super::grpc::{
     leader_loss::requires_leader,
     raw_codec::RawCodec,
 };
-use crate::core::{
+use crate::{
     clock, limits,
     listener::connections::Usage,
     server::watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},

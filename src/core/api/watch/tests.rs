@@ -28,7 +28,7 @@ use super::{
     WatchOptions, WatchService,
     access::{WatchAccess, WatchVerdict},
 };
-use crate::core::{
+use crate::{
     api::grpc::{
         credentials::RequestCredentials,
         header::{HeaderFacts, LeaderWatch, MemberFacts},

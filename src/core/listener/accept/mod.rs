@@ -2,7 +2,7 @@
 //!
 //! The first bytes of a connection decide between HTTP/1 and HTTP/2. Until they have arrived, the
 //! connection is *half open*. The number of half-open connections is limited by
-//! [`Handshakes`](crate::core::security::tls::accept::Handshakes). With TLS, requests carry the
+//! [`Handshakes`](crate::security::tls::accept::Handshakes). With TLS, requests carry the
 //! client's certificate.
 //!
 //! Malformed bytes or a panic in a handler close only the connection concerned.
@@ -57,7 +57,7 @@ pub use super::{
     bind::{ListenError, Listener},
     limits::ConnectionLimits,
 };
-use crate::core::{
+use crate::{
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,

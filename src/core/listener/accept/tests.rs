@@ -15,7 +15,7 @@ use tonic_health::{
 };
 
 use super::*;
-use crate::core::{
+use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::{
         call_metrics,

@@ -7,7 +7,7 @@ use http_body_util::BodyExt;
 use tonic::transport::{Channel, Endpoint};
 
 use super::*;
-use crate::core::{
+use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::http,
     security::tls::{

@@ -6,11 +6,8 @@ use bytes::Bytes;
 use quorate_proto::migration::{Position, Record, Users};
 
 use super::{SnapshotError, at, open};
-use crate::core::{
-    revision::Revision,
-    state::etcd::{FileHash, attached_keys, compact_revision, for_each_record, hash_kv_of_file, leases, users},
-    storage::bbolt::Database,
-};
+use quorate_state::etcd::{FileHash, attached_keys, compact_revision, for_each_record, hash_kv_of_file, leases, users};
+use quorate_storage::{bbolt::Database, revision::Revision};
 
 /// A complete snapshot. Only the pages on the way to a record are in memory.
 pub struct SnapshotContents {

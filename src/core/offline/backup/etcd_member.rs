@@ -15,19 +15,17 @@ use bytes::Bytes;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
 use super::{SnapshotError, at, open};
-use crate::core::{
-    offline::recovery::{DataPaths, replay::Replay},
-    raft::{AppliedState, LogEntry, LogKind},
-    state::{
-        apply::{Command, Proposal, encode_applied},
-        auth::AuthCommand,
-        etcd::{FilePosition, position_of_file},
-    },
-    storage::{
-        backend::{Backend, Durable, Lmdb, Table, table::meta},
-        bbolt::Database,
-        etcd_log::{EtcdEntry, read_etcd_log},
-    },
+use crate::offline::recovery::{DataPaths, replay::Replay};
+use quorate_raft::{AppliedState, LogEntry, LogKind};
+use quorate_state::{
+    apply::{Command, Proposal, encode_applied},
+    auth::AuthCommand,
+    etcd::{FilePosition, position_of_file},
+};
+use quorate_storage::{
+    backend::{Backend, Durable, Lmdb, Table, table::meta},
+    bbolt::Database,
+    etcd_log::{EtcdEntry, read_etcd_log},
 };
 
 /// Requests that change nothing, by their field numbers: reads, logins and downgrades.

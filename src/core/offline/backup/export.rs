@@ -17,18 +17,16 @@ use std::{
 };
 
 use super::{SnapshotError, at, io_at, open};
-use crate::core::{
-    offline::{
-        new_cluster::NewCluster,
-        recovery::{DataPaths, disk_space, survivor::Survivor},
-    },
-    state::etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, member_json},
-    storage::{
-        backend::Durable,
-        bbolt::{Buckets, measure, write},
-        data_dir::{DataDirError, unchanged::is_vacant},
-        etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
-    },
+use crate::offline::{
+    new_cluster::NewCluster,
+    recovery::{DataPaths, disk_space, survivor::Survivor},
+};
+use quorate_state::etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, member_json};
+use quorate_storage::{
+    backend::Durable,
+    bbolt::{Buckets, measure, write},
+    data_dir::{DataDirError, unchanged::is_vacant},
+    etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
 };
 
 /// The text of the file `member`.

@@ -33,18 +33,16 @@ pub use save::IncomingSnapshot;
 pub use storage_version::{VersionChange, set_storage_version};
 
 use super::recovery::RecoveryError;
-use crate::core::{
-    raft::LogFault,
-    state::etcd::{EtcdFileError, check_version, hash_kv_of_file, status_of_file},
-    storage::{
-        backend::BackendError,
-        bbolt::{BboltError, Database, digest},
-        data_dir::DataDirError,
-        etcd_log::EtcdLogError,
-    },
+use quorate_raft::LogFault;
+use quorate_state::etcd::{EtcdFileError, check_version, hash_kv_of_file, status_of_file};
+use quorate_storage::{
+    backend::BackendError,
+    bbolt::{BboltError, Database, digest},
+    data_dir::DataDirError,
+    etcd_log::EtcdLogError,
 };
 
-pub use crate::core::state::etcd::{FileHash, FileStatus};
+pub use quorate_state::etcd::{FileHash, FileStatus};
 
 /// Why a snapshot or a directory cannot be read or written.
 #[derive(Debug, thiserror::Error)]

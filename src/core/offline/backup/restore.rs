@@ -16,15 +16,13 @@ use super::{
     etcd_member::{EtcdMember, Source},
     io_at,
 };
-use crate::core::{
-    offline::{
-        new_cluster::{NewCluster, start_log},
-        recovery::{DataPaths, RecoveryError, disk_space},
-    },
-    raft::LogPoint,
-    state::etcd::import,
-    storage::{backend::Lmdb, data_dir::DataDir},
+use crate::offline::{
+    new_cluster::{NewCluster, start_log},
+    recovery::{DataPaths, RecoveryError, disk_space},
 };
+use quorate_raft::LogPoint;
+use quorate_state::etcd::import;
+use quorate_storage::{backend::Lmdb, data_dir::DataDir};
 
 /// The position in the log at which the new cluster begins.
 const BEGIN: LogPoint = LogPoint { index: 1, term: 1 };

@@ -11,12 +11,10 @@ use std::{
 };
 
 use super::{SnapshotError, io_at};
-use crate::core::{
-    offline::recovery::disk_space,
-    storage::{
-        bbolt::digest::{DIGEST_BYTES, DigestWriter},
-        writeback::Writeback,
-    },
+use crate::offline::recovery::disk_space;
+use quorate_storage::{
+    bbolt::digest::{DIGEST_BYTES, DigestWriter},
+    writeback::Writeback,
 };
 
 /// A snapshot that is being saved. Dropping it removes the temporary file.
@@ -103,7 +101,7 @@ mod tests {
     use aws_lc_rs::digest::{SHA256, digest};
 
     use super::*;
-    use crate::core::offline::recovery::RecoveryError;
+    use crate::offline::recovery::RecoveryError;
 
     #[test]
     fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {

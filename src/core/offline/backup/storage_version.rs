@@ -12,13 +12,11 @@ use std::{
 };
 
 use super::{SnapshotError, at, io_at, open};
-use crate::core::{
-    offline::recovery::disk_space,
-    state::etcd::EtcdFileError,
-    storage::{
-        bbolt::{Buckets, Database, measure, write},
-        data_dir,
-    },
+use crate::offline::recovery::disk_space;
+use quorate_state::etcd::EtcdFileError;
+use quorate_storage::{
+    bbolt::{Buckets, Database, measure, write},
+    data_dir,
 };
 
 const META: &[u8] = b"meta";

@@ -11,20 +11,20 @@ use flate2::read::GzDecoder;
 use serde_json::Value;
 
 use super::{Export, Restore, SnapshotError, Source, export, hash_kv, restore, status};
-use crate::core::{
+use crate::{
     config::InitialMember,
     offline::{new_cluster::NewCluster, recovery::DataPaths},
-    raft::{HardState, LogPoint, LogStore},
-    state::{
-        apply::{SharedState, read_applied},
-        membership::Membership,
-        mvcc::{MvccStore, hash_kv as hash_kv_of_store},
-    },
-    storage::{
-        backend::{Backend, Durable},
-        data_dir::{DataDir, DataDirError},
-        wal::EngineLog,
-    },
+};
+use quorate_raft::{HardState, LogPoint, LogStore};
+use quorate_state::{
+    apply::{SharedState, read_applied},
+    membership::Membership,
+    mvcc::{MvccStore, hash_kv as hash_kv_of_store},
+};
+use quorate_storage::{
+    backend::{Backend, Durable},
+    data_dir::{DataDir, DataDirError},
+    wal::EngineLog,
 };
 
 fn unpack(bytes: &[u8], path: &Path) {

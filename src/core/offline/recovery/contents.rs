@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use super::{RecoveryError, replay::Replay, survivor::Survivor};
-use crate::core::{
-    raft::{Configuration, HardState, LogPoint},
-    state::{alarm::AlarmKind, membership::Member, mvcc::StoredRevisions},
-    storage::{
-        backend::{Backend, Durable},
-        data_dir::StoredIdentity,
-    },
+use quorate_raft::{Configuration, HardState, LogPoint};
+use quorate_state::{alarm::AlarmKind, membership::Member, mvcc::StoredRevisions};
+use quorate_storage::{
+    backend::{Backend, Durable},
+    data_dir::StoredIdentity,
 };
 
 /// Limit for the entries that are applied in memory to learn their effect. Usually they are those

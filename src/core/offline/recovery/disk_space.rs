@@ -11,7 +11,7 @@ use std::{
 };
 
 use super::{RecoveryError, survivor::DataPaths};
-use crate::core::storage::data_dir::{DataDirError, is_unfinished};
+use quorate_storage::data_dir::{DataDirError, is_unfinished};
 
 /// Reserve besides the copy of the state: lock files, the identity, and pages that LMDB rewrites.
 const STATE_RESERVE_BYTES: u64 = 48 << 20;
@@ -125,7 +125,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> RecoveryError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::data_dir::DataDir;
+    use quorate_storage::data_dir::DataDir;
 
     fn demand(path: &str, device: u64, free: u64, needed: u64) -> Demand {
         Demand { path: path.into(), device, free, reclaimable: 0, needed }

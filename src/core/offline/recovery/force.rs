@@ -16,11 +16,9 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{RecoveryError, replay::Replay};
-use crate::core::{
-    raft::{Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover},
-    state::membership::{Member, MemberChange, Operation},
-    storage::backend::{Backend, Durable},
-};
+use quorate_raft::{Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover};
+use quorate_state::membership::{Member, MemberChange, Operation};
+use quorate_storage::backend::{Backend, Durable};
 
 /// Distance of the new term from the last known one. The lost members may have held elections
 /// since.

@@ -27,12 +27,10 @@ pub(super) mod survivor;
 #[cfg(test)]
 mod tests;
 
-use crate::core::{
-    config::BootstrapError,
-    raft::LogFault,
-    state::apply::Fault,
-    storage::{backend::BackendError, data_dir::DataDirError},
-};
+use crate::config::BootstrapError;
+use quorate_raft::LogFault;
+use quorate_state::apply::Fault;
+use quorate_storage::{backend::BackendError, data_dir::DataDirError};
 
 pub use self::contents::Facts;
 pub use force::force_new_cluster;

@@ -9,7 +9,7 @@ use super::{
     rebuild::token,
     survivor::{DataPaths, Survivor},
 };
-use crate::core::state::membership;
+use quorate_state::membership;
 
 /// Result for one directory.
 pub struct Found {

@@ -20,14 +20,14 @@ use super::{
     disk_space,
     survivor::{DataPaths, Survivor},
 };
-use crate::core::{
+use crate::{
     config::InitialMember,
     offline::new_cluster::{NewCluster, clear, start_log},
-    state::mvcc::StoredRevisions,
-    storage::{
-        backend::{Durable, Table},
-        data_dir::{DataDir, DataDirError, is_unfinished, unchanged::is_vacant},
-    },
+};
+use quorate_state::mvcc::StoredRevisions;
+use quorate_storage::{
+    backend::{Durable, Table},
+    data_dir::{DataDir, DataDirError, is_unfinished, unchanged::is_vacant},
 };
 
 /// Estimated size in the state of a log entry's records and index, as a multiple of its size in the
@@ -183,7 +183,7 @@ fn is_complete(wanted: &Rebuild, cluster: &NewCluster, dry_run: bool) -> Result<
     if is_unfinished(root) || is_vacant(root)? {
         return Ok(false);
     }
-    if !crate::core::storage::data_dir::is_used(root) {
+    if !quorate_storage::data_dir::is_used(root) {
         return Err(DataDirError::NotEmpty { path: path() }.into());
     }
     let dir = DataDir::open(root, wanted.to.wal_dir.as_deref())?;

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use super::RecoveryError;
-use crate::core::{
-    raft::{Committed, EntryKind, LogEntry, LogKind, LogState, LogStore},
-    state::{
-        apply::{Applier, Reads, SharedState},
-        mvcc::Flush,
-    },
-    storage::backend::Backend,
+use quorate_raft::{Committed, EntryKind, LogEntry, LogKind, LogState, LogStore};
+use quorate_state::{
+    apply::{Applier, Reads, SharedState},
+    mvcc::Flush,
 };
+use quorate_storage::backend::Backend;
 
 /// Bytes of entries that are read from the log at a time.
 const SLICE_BYTES: u64 = 8 << 20;

@@ -13,14 +13,12 @@ use std::{
 use tempfile::TempDir;
 
 use super::{RecoveryError, replay::Replay};
-use crate::core::{
-    raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover},
-    state::apply::read_applied,
-    storage::{
-        backend::{Backend, Durable, Lmdb},
-        data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
-        wal::EngineLog,
-    },
+use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover};
+use quorate_state::apply::read_applied;
+use quorate_storage::{
+    backend::{Backend, Durable, Lmdb},
+    data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
+    wal::EngineLog,
 };
 
 /// Paths of a member's data.

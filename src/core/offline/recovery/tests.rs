@@ -15,23 +15,23 @@ use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, LeaseGrantRequest, Pu
 use tempfile::TempDir;
 
 use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, replay::Replay, survivor::Survivor, *};
-use crate::core::{
+use crate::{
     config::{InitialMember, ServerConfig},
-    key_range::KeyRange,
-    raft::{
-        Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite, MembershipChange, bootstrap,
-        change_entry,
-    },
     startup::open_member,
-    state::{
-        apply::{Command, Proposal},
-        membership::{Member, MemberChange, Operation},
-    },
-    storage::{
-        backend::Backend,
-        data_dir::DataDir,
-        wal::{EngineLog, FileSizes},
-    },
+};
+use quorate_raft::{
+    Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite, MembershipChange, bootstrap,
+    change_entry,
+};
+use quorate_state::{
+    apply::{Command, Proposal},
+    key_range::KeyRange,
+    membership::{Member, MemberChange, Operation},
+};
+use quorate_storage::{
+    backend::Backend,
+    data_dir::DataDir,
+    wal::{EngineLog, FileSizes},
 };
 
 const CLUSTER: u64 = 0xc1;

@@ -25,7 +25,7 @@ use super::{
     receiver::SnapshotReceiver,
     transfer_metrics::TransferMetrics,
 };
-use crate::core::background;
+use crate::background;
 
 /// Responses to the sender.
 pub type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;

@@ -22,7 +22,7 @@ use tonic::Status;
 use tracing::info;
 
 use super::{super::limits::SNAPSHOT_CANCEL_TIMEOUT, receiver::SnapshotReceiver};
-use crate::core::background;
+use crate::background;
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
 pub struct ReceiveSlot {

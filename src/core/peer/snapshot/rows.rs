@@ -266,7 +266,7 @@ mod tests {
             block.push(key, value);
         }
         let good = block.seal("record".into()).rows.to_vec();
-        crate::mangle::never_panics(&[good], |bytes| {
+        quorate_testing::mangle::never_panics(&[good], |bytes| {
             // The checksum is made to fit, so that only the lengths can be wrong.
             let mut chunk = wire::Rows { table: "record".into(), rows: Bytes::copy_from_slice(bytes), crc32c: 0 };
             chunk.crc32c = checksum(&chunk);

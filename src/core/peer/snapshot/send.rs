@@ -36,7 +36,7 @@ use super::{
     sender::SnapshotSender,
     transfer_metrics::TransferMetrics,
 };
-use crate::core::{background, clock};
+use crate::{background, clock};
 
 /// Interval at which the source is asked whether the snapshot may stay open.
 const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::super::{Inbound, SnapshotTransferEvent};
-use crate::core::clock;
+use crate::clock;
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.
 pub struct TransferMetrics {

@@ -1,6 +1,5 @@
 //! Tests of message streams and of calls to the leader.
 
-use crate::core::peer::LeaderLink as _;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpStream, UnixListener},
@@ -10,7 +9,8 @@ use tokio::{
 use tonic::Code;
 
 use super::*;
-use crate::core::peer::{
+use crate::peer::{
+    LeaderLink as _,
     dial::{DialError, Dialled, dial},
     limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
 };

@@ -15,7 +15,7 @@ use super::{
     snapshots::{chunk, header, request, rows, trailer},
     *,
 };
-use crate::core::peer::{
+use crate::peer::{
     SnapshotReceiver, SnapshotSender,
     dial::{Dialled, dial},
     limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},

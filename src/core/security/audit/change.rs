@@ -7,7 +7,7 @@ use quorate_proto::{
 };
 use serde::Serialize;
 
-use crate::core::state::{
+use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, OpReply, Reply, TxnReply},
     auth::AuthCommand,
@@ -272,7 +272,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::core::state::apply::{DeleteReply, PutReply, RangeReply};
+    use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
 
     fn op(request: Request) -> RequestOp {
         RequestOp { request: Some(request) }

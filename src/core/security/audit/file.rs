@@ -167,7 +167,7 @@ mod tests {
     impl RotatedLog {
         fn new() -> Self {
             let dir = tempfile::tempdir().unwrap();
-            let now = crate::core::clock::now();
+            let now = crate::clock::now();
             let file = AuditFile::open(&dir.path().join("audit"), now).unwrap();
             Self { dir, file, now }
         }

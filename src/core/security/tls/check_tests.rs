@@ -9,7 +9,7 @@ use super::{
     testing::{Authority, Leaf},
     tests::TestPki,
 };
-use crate::core::clock;
+use crate::clock;
 
 /// The findings, except for readable keys: that depends on the umask of the tests.
 fn problems(request: &CheckRequest, days: i64) -> Vec<&'static str> {

@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use super::{ClientTls, Socket, Stream, handshake_error::handshake_failed};
-use crate::core::host_names;
+use crate::host_names;
 
 /// Server name for connections to a Unix socket.
 const LOCAL_NAME: &str = "localhost";
@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn mangled_urls_are_usable_or_refused() {
         let good = ["http://127.0.0.1:2379", "https://[::1]:1", "unix:///run/s", "unixs://s", "http://a.example"];
-        crate::mangle::never_panics_on_text(&good, |url| {
+        quorate_testing::mangle::never_panics_on_text(&good, |url| {
             if let Ok(connector) = Connector::new(url, None) {
                 assert!(!url.starts_with("https") && !url.starts_with("unixs"), "no TLS is set up here: {url}");
                 assert!(connector.uri().host().is_some(), "{url}");

@@ -10,7 +10,7 @@ use hickory_resolver::{
 };
 
 use super::PeerCertificate;
-use crate::core::host_names;
+use crate::host_names;
 
 /// Compares the names in a client certificate with the client's address. Source: etcd 3.7.
 ///

@@ -27,7 +27,7 @@ use super::{
     Expiries, Expiry, TlsError,
     files::{Contents, FileUse},
 };
-use crate::core::clock;
+use crate::clock;
 
 /// Shortest time between two checks, so that a flood of handshakes does not cause a flood of `stat`
 /// calls.
@@ -227,7 +227,7 @@ mod tests {
         super::{ExpiryKind, files::CERTIFICATE},
         *,
     };
-    use crate::core::security::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX};
+    use crate::security::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX};
 
     /// Accepts any bytes, like a parser that accepts a truncated chain.
     fn bytes_of(file: &Path) -> Reloading<Contents> {

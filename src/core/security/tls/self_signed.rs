@@ -18,7 +18,7 @@ use super::{
     identity,
     protocols::Protocols,
 };
-use crate::core::clock;
+use crate::clock;
 
 const CERT: &str = "cert.pem";
 const KEY_NAME: &str = "key.pem";

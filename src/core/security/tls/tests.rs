@@ -25,7 +25,7 @@ use super::{
     trust::{Trust, ValidityPeriod},
     *,
 };
-use crate::core::clock;
+use crate::clock;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 /// After this time the next check loads files that were written before.
@@ -459,7 +459,7 @@ fn errors_name_the_unusable_file() {
 /// Go has rejected SHA-1 since 1.18.
 #[test]
 fn version_1_certificates_with_sha1_signatures_are_refused() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/tls/testdata/v1");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/v1");
     let file = |name: &str| {
         let path = path.join(name);
         let contents = Contents::of_file(&path, &fs::read(&path).unwrap());
@@ -480,7 +480,7 @@ fn version_1_certificates_with_sha1_signatures_are_refused() {
 /// The list was made by `openssl ca -gencrl` with `default_md=sha1`.
 #[test]
 fn revocation_lists_may_be_signed_with_sha1() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/tls/testdata/sha1");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/sha1");
     let (ca, crl) = (path.join("ca.pem"), path.join("crl.pem"));
     let file = |path: &Path| Contents::of_file(path, &fs::read(path).unwrap());
     let authorities = file(&ca).certificates(&ca, AUTHORITIES).unwrap();
@@ -494,7 +494,7 @@ fn revocation_lists_may_be_signed_with_sha1() {
 /// Files on P-521, made by openssl. Their signatures use all three digests, because openssl's
 /// default is SHA-256.
 fn on_p521(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/tls/testdata/p521").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/p521").join(name)
 }
 
 #[tokio::test]
@@ -544,7 +544,7 @@ async fn p521_keys_certificates_and_lists_work() {
 /// Made by `openssl req -x509 -newkey rsa:3000`, with `CA:TRUE`.
 #[tokio::test]
 async fn rsa_keys_of_unusual_length_work() {
-    let file = |name: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/tls/testdata/rsa3000").join(name);
+    let file = |name: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/rsa3000").join(name);
     let (identity, ca) = (Some(IdentityFiles { cert: file("server.pem"), key: file("server.key") }), Some(file("server.pem")));
     let settings = TlsSettings { identity: identity.clone(), ca: ca.clone(), ..TlsSettings::default() };
     let server = ServerTls::new("test", "trusted-ca-file", &settings).unwrap();
@@ -682,12 +682,12 @@ fn mangled_certificates_keys_and_lists_do_not_panic() {
     let path = Path::new("file");
     let der = |pem: &str| Contents::of_file(path, pem.as_bytes()).certificates(path, AUTHORITIES).unwrap().remove(0).to_vec();
     let list = Contents::of_file(path, pem.as_bytes()).revocation_lists(path).unwrap().remove(0);
-    crate::mangle::never_panics(&[der(&issued.cert), der(&authority.pem), list], |bytes| {
+    quorate_testing::mangle::never_panics(&[der(&issued.cert), der(&authority.pem), list], |bytes| {
         let certificate = CertificateDer::from(bytes.to_vec());
         drop(PeerCertificate::read(&certificate));
         drop(Revoked::read(&Contents::of_file(path, bytes), path, path, &[certificate]));
     });
-    crate::mangle::never_panics(&[pem.into_bytes()], |bytes| {
+    quorate_testing::mangle::never_panics(&[pem.into_bytes()], |bytes| {
         let contents = Contents::of_file(path, bytes);
         drop((Trust::read(&contents, path), contents.key(path), contents.revocation_lists(path)));
     });

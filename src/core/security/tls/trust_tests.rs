@@ -15,7 +15,7 @@ use super::{
     trust::{Trust, ValidityPeriod},
     *,
 };
-use crate::core::clock;
+use crate::clock;
 
 /// An authority whose certificate has limits.
 fn authority(name: &'static str) -> Leaf<'static> {

@@ -92,7 +92,7 @@ impl Limit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::clock;
+    use crate::clock;
 
     const HERE: Source = Source::V4(1);
 

@@ -26,7 +26,8 @@ use super::{
     super::file_changes::{self, FileChanges},
     JwtConfig,
 };
-use crate::core::{clock, state::auth::Author};
+use crate::clock;
+use quorate_state::auth::Author;
 
 /// Shortest time between two checks of the key files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

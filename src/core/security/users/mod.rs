@@ -14,26 +14,23 @@
 //!   and [`failed_logins`] limits guessing
 //! - [`jwt`] signs and verifies JWT tokens; [`token_expiry`] ends simple tokens that are no longer
 //!   used
-//! - `simulated` replaces bcrypt and random numbers in the simulator
 
 pub mod failed_logins;
 mod hash_slots;
 pub mod jwt;
 mod options;
 pub mod passwords;
-mod simulated;
 pub mod source;
 pub mod token_expiry;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 pub use options::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
-pub use simulated::{RandomNumbers, simulated_password};
 pub use source::Source;
 
-use self::{jwt::JwtKeys, passwords::Passwords, simulated::Simulated, token_expiry::TokenExpiry};
+use self::{jwt::JwtKeys, passwords::Passwords, token_expiry::TokenExpiry};
 use super::audit::AuditLog;
-use crate::core::state::auth::Author;
+use quorate_state::auth::Author;
 
 /// The user who makes a request, and the client's address.
 #[derive(Clone, Debug, Default)]
@@ -45,16 +42,19 @@ pub struct Caller {
 
 /// Everything that a member needs to authenticate requests.
 pub struct Authenticator {
-    pub(in crate::core) tokens: Provider,
-    pub(in crate::core) certificates_name_users: bool,
-    pub(in crate::core) passwords: Passwords,
-    pub(in crate::core) token_expiry: TokenExpiry,
-    pub(in crate::core) audit: Option<AuditLog>,
-    /// Set only in the simulator.
-    pub(in crate::core) simulated: Option<Arc<Simulated>>,
+    pub(crate) tokens: Provider,
+    pub(crate) certificates_name_users: bool,
+    pub(crate) passwords: Passwords,
+    pub token_expiry: TokenExpiry,
+    pub(crate) audit: Option<AuditLog>,
+    /// The source of the letters of simple tokens.
+    pub(crate) random: RandomNumbers,
 }
 
-pub(in crate::core) enum Provider {
+/// Returns the next random number.
+pub type RandomNumbers = Box<dyn Fn() -> u64 + Send + Sync>;
+
+pub(crate) enum Provider {
     None,
     Simple,
     Jwt(Box<JwtKeys>),
@@ -88,15 +88,13 @@ impl Authenticator {
             passwords: Passwords::new(config.bcrypt_cost),
             token_expiry: TokenExpiry::new(config.token_ttl),
             audit: config.audit.as_ref().map(AuditLog::open).transpose()?,
-            simulated: None,
+            random: Box::new(random_number),
         })
     }
 
-    /// Simple tokens that live so long unused, and all chance from `numbers`: for the simulator.
-    pub fn simulated(token_ttl: Duration, numbers: RandomNumbers) -> Self {
-        let simulated = Arc::new(Simulated::new(numbers));
-        let (token_expiry, passwords) = (TokenExpiry::new(token_ttl), Passwords::simulated(Arc::clone(&simulated)));
-        Self { token_expiry, passwords, simulated: Some(simulated), ..Self::default() }
+    /// Replaces the hashing of passwords and the source of tokens, so that a run can be repeated.
+    pub fn with_sources(self, passwords: Passwords, random: RandomNumbers) -> Self {
+        Self { passwords, random, ..self }
     }
 
     /// The audit log, if one is kept.
@@ -110,4 +108,9 @@ impl Default for Authenticator {
     fn default() -> Self {
         Self::new(&AuthConfig::default()).expect("by default no file is read and none opened")
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
+fn random_number() -> u64 {
+    rand::random()
 }

@@ -11,11 +11,11 @@
 //!   is valid only for the stored hash that it was verified against, so changing the password or
 //!   replacing the user invalidates it.
 //!
-//! A login that waits is a request like any other: the caller limits its time, and `transport` the
+//! A login that waits is a request like any other: the caller limits its time, and the listener the
 //! number of requests.
 //!
-//! Unknown users cost one hash too, so response times do not reveal which users exist. In the
-//! simulator, [`Simulated`] replaces bcrypt and the threads.
+//! Unknown users cost one hash too, so response times do not reveal which users exist.
+//! The simulator replaces bcrypt and the threads through [`Hashing`].
 
 use std::{collections::HashMap, hint::black_box, sync::Arc, thread};
 
@@ -23,24 +23,22 @@ use aws_lc_rs::{
     hmac::{self, HMAC_SHA256, Key},
     rand::SystemRandom,
 };
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{
     failed_logins::{FailedLogins, LoginKey},
     hash_slots::{HashSlot, HashSlots},
-    simulated::{Simulated, simulated_password},
     source::Source,
 };
-use crate::core::clock::Clock;
+use crate::clock::Clock;
 
 /// Entries for known passwords, one per user.
 const KNOWN_MAX: usize = 10_000;
 /// bcrypt uses only this many bytes. A new password that is longer is refused; the rest of a longer
 /// login password is ignored. Source: etcd's library.
 const PASSWORD_BYTES_MAX: usize = 72;
-/// Hashes at a time in the simulator.
-const SIMULATED_SLOTS: usize = 4;
 
 /// Why a password was not hashed or verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +72,7 @@ impl LoginPassword {
 
 /// Hashes and verifies passwords.
 pub struct Passwords {
-    hashing: Arc<Hashing>,
+    hashing: Arc<dyn Hashing>,
     slots: HashSlots,
     failed_logins: FailedLogins,
     /// The key of the digests in `known`.
@@ -82,13 +80,16 @@ pub struct Passwords {
     known: Mutex<HashMap<String, KnownPassword>>,
 }
 
-/// How hashes are computed.
-enum Hashing {
-    Bcrypt {
-        cost: u32,
-    },
-    /// In simulated time, without threads.
-    Simulated(Arc<Simulated>),
+/// A way to compute the hashes of passwords. A server uses bcrypt.
+pub trait Hashing: Send + Sync {
+    /// Returns the salted hash of a new password.
+    fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError>;
+
+    /// Compares a password with a hash. Without a hash the result is false after the same time.
+    fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool;
+
+    /// Starts `work`, which calls one of the other methods, where it delays no other request.
+    fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>>;
 }
 
 struct KnownPassword {
@@ -100,17 +101,13 @@ impl Passwords {
     /// `cost` is the bcrypt cost of new hashes.
     pub fn new(cost: u32) -> Self {
         let cpus = thread::available_parallelism().map_or(1, usize::from);
-        Self::with(Hashing::Bcrypt { cost }, (cpus / 2).max(1))
+        Self::with(Arc::new(Bcrypt { cost }), (cpus / 2).max(1))
     }
 
-    /// Creates a simulated instance without threads.
-    pub fn simulated(simulated: Arc<Simulated>) -> Self {
-        Self::with(Hashing::Simulated(simulated), SIMULATED_SLOTS)
-    }
-
-    fn with(hashing: Hashing, slots: usize) -> Self {
+    /// Computes at most `slots` hashes at a time with `hashing`.
+    pub fn with(hashing: Arc<dyn Hashing>, slots: usize) -> Self {
         Self {
-            hashing: Arc::new(hashing),
+            hashing,
             slots: HashSlots::new(slots),
             failed_logins: FailedLogins::default(),
             key: Key::generate(HMAC_SHA256, &SystemRandom::new()).expect("the system gives random bytes"),
@@ -130,12 +127,12 @@ impl Passwords {
     ///
     /// # Errors
     /// See [`PasswordError`].
-    pub async fn hash(&self, clock: &Clock, password: &str) -> Result<Vec<u8>, PasswordError> {
+    pub async fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError> {
         Self::check_length(password)?;
         // Only root can set passwords, so this does not wait behind the logins of its address.
         let slot = self.slots.take(Source::Local).await;
         let password = password.to_owned();
-        self.compute(clock, slot, move |hashing| hashing.hash(&password)).await?
+        self.compute(slot, move |hashing| hashing.hash(&password)).await?
     }
 
     /// Returns whether the password is correct. Without a user it is not, and the answer takes as
@@ -163,7 +160,7 @@ impl Passwords {
             return Err(PasswordError::Busy);
         }
         let (sent, hash) = (password.clone(), claimed.as_ref().map(|claimed| claimed.hash.clone()));
-        let is_right = self.compute(clock, slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?;
+        let is_right = self.compute(slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?;
         match claimed {
             Some(claimed) if is_right => self.remember(claimed, password),
             _ => self.failed_logins.add(login_key, clock.now()),
@@ -171,29 +168,21 @@ impl Passwords {
         Ok(is_right)
     }
 
-    /// Runs `work` on a new thread. It keeps the slot until it has finished, even if the
-    /// caller stops waiting.
+    /// Runs `work` and returns its result. The work keeps the slot until it has finished, even if
+    /// the caller stops waiting.
     async fn compute<T: Send + 'static>(
         &self,
-        clock: &Clock,
         slot: HashSlot,
-        work: impl FnOnce(&Hashing) -> T + Send + 'static,
+        work: impl FnOnce(&dyn Hashing) -> T + Send + 'static,
     ) -> Result<T, PasswordError> {
-        if let Hashing::Simulated(simulated) = &*self.hashing {
-            clock.sleep(simulated.hash_duration()).await;
-            return Ok(work(&self.hashing));
-        }
         let (sender, result) = oneshot::channel();
         let hashing = Arc::clone(&self.hashing);
         let work = move || {
             // The receiver may be gone.
-            let _ = sender.send(work(&hashing));
+            let _ = sender.send(work(&*hashing));
             drop(slot);
         };
-        thread::Builder::new()
-            .name("password".into())
-            .spawn(work)
-            .map_err(|error| PasswordError::Failed(format!("cannot start a thread to hash passwords: {error}")))?;
+        self.hashing.start(Box::new(work)).await?;
         result.await.map_err(|_| PasswordError::Failed("the password thread has panicked".into()))
     }
 
@@ -218,32 +207,31 @@ impl Passwords {
     }
 }
 
-impl Hashing {
+/// Computes each hash with bcrypt, on a new thread.
+struct Bcrypt {
+    cost: u32,
+}
+
+impl Hashing for Bcrypt {
     fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError> {
-        match self {
-            Self::Bcrypt { cost } => {
-                let hashed = bcrypt::hash(password, *cost).map(String::into_bytes);
-                hashed.map_err(|error| PasswordError::Failed(error.to_string()))
-            }
-            Self::Simulated(simulated) => Ok(simulated.hash(password)),
-        }
+        bcrypt::hash(password, self.cost).map(String::into_bytes).map_err(|error| PasswordError::Failed(error.to_string()))
     }
 
-    /// Compares a password with a hash. Without a hash the result is false after the same time.
     fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool {
-        match self {
-            Self::Bcrypt { cost } => {
-                let hash = hash.and_then(|hash| std::str::from_utf8(hash).ok());
-                // bcrypt returns an error at once if it cannot parse the hash, such as an empty one.
-                if let Some(Ok(is_right)) = hash.map(|hash| bcrypt::verify(password, hash)) {
-                    return is_right;
-                }
-                // Otherwise the response time would reveal that there is nothing to compare with.
-                let _ = black_box(bcrypt::hash_with_salt(password, *cost, [0; 16]));
-                false
-            }
-            Self::Simulated(_) => hash.and_then(simulated_password).is_some_and(|right| right.as_bytes() == password),
+        let hash = hash.and_then(|hash| std::str::from_utf8(hash).ok());
+        // bcrypt returns an error at once if it cannot parse the hash, such as an empty one.
+        if let Some(Ok(is_right)) = hash.map(|hash| bcrypt::verify(password, hash)) {
+            return is_right;
         }
+        // Otherwise the response time would reveal that there is nothing to compare with.
+        let _ = black_box(bcrypt::hash_with_salt(password, self.cost, [0; 16]));
+        false
+    }
+
+    fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>> {
+        let failed = |error| PasswordError::Failed(format!("cannot start a thread to hash passwords: {error}"));
+        let started = thread::Builder::new().name("password".into()).spawn(work);
+        Box::pin(std::future::ready(started.map(drop).map_err(failed)))
     }
 }
 

@@ -19,7 +19,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::core::state::auth::TokenDigest;
+use quorate_state::auth::TokenDigest;
 
 /// Longest quarter of a lifetime: ten years, so that no time overflows.
 const QUARTER_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
@@ -96,7 +96,7 @@ impl TokenExpiry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::clock;
+    use crate::clock;
 
     const TOKEN: TokenDigest = [1; 32];
 

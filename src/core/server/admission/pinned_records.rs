@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::core::{
+use crate::server::{SweepProgress, disk::sweep_progress::Pin};
+use quorate_state::mvcc::{KvList, MvccStore, View};
+use quorate_storage::{
+    backend::{BackendError, Result},
     revision::Revision,
-    server::{SweepProgress, disk::sweep_progress::Pin},
-    state::mvcc::{KvList, MvccStore, View},
-    storage::backend::{BackendError, Result},
 };
 
 /// The records of a range that are still to be read. They stay readable although history is
@@ -74,11 +74,10 @@ impl PinnedRecords {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{
-        server::isolated_server,
-        state::mvcc::{WriteTxn, WriterDisk},
-        storage::backend::{Durable, MemoryStore, Table, table::meta},
-    };
+    use crate::server::isolated_server;
+    use quorate_state::mvcc::{WriteTxn, WriterDisk};
+    use quorate_storage::backend::{Durable, Table, table::meta};
+    use quorate_testing::MemoryStore;
 
     #[test]
     fn records_that_still_exist_are_read_after_compactions() {

@@ -26,10 +26,8 @@ use std::sync::{
 use bytes::Bytes;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
-use crate::core::{
-    limits,
-    state::mvcc::{RangeBudget, ResultSize},
-};
+use crate::limits;
+use quorate_state::mvcc::{RangeBudget, ResultSize};
 
 /// Long reads at a time. Each has a thread, which competes with raft and apply for the processor.
 const LONG_READS_MAX: usize = 8;

@@ -27,7 +27,7 @@ use std::{
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 use super::write_cost::WriteCost;
-use crate::core::{clock::Clock, server::Unavailable};
+use crate::{clock::Clock, server::Unavailable};
 
 /// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
 pub const CAPACITY: usize = 8192;
@@ -141,14 +141,15 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::core::clock::{SimulatedClock, now};
+    use crate::clock::now;
+    use quorate_testing::SimulatedClock;
 
     const ALL: WriteCost = WriteCost { units: CAPACITY as u32, bytes: 0 };
     const TIMEOUT: Duration = Duration::from_secs(7);
 
     #[test]
     fn connections_take_turns() {
-        let clock = Clock::Simulated(Arc::new(SimulatedClock::new(now(), 0)));
+        let clock = Clock::Custom(Arc::new(SimulatedClock::new(now(), 0)));
         let (admission, busy, quiet) = (WriteAdmission::default(), WriteQueue::default(), WriteQueue::default());
         let mut writes =
             [&busy, &busy, &busy, &busy, &quiet].map(|queue| Box::pin(admission.admit(ALL, Some(queue), &clock, TIMEOUT).fuse()));
@@ -164,7 +165,7 @@ mod tests {
     fn only_long_queues_refuse_before_the_timeout() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
-        let (admission, clock) = (WriteAdmission::default(), Clock::Simulated(Arc::clone(&time)));
+        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
         let _full = admission.admit(ALL, None, &clock, TIMEOUT).now_or_never().unwrap().unwrap();
         let huge = WriteCost { bytes: (WAITING_KIB_MAX + 1) * 1024, ..ALL };
         assert!(admission.admit(huge, None, &clock, TIMEOUT).now_or_never().unwrap().is_err());

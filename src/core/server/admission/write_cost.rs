@@ -7,13 +7,11 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request};
 
 use super::write_admission::CAPACITY;
-use crate::core::{
+use quorate_state::{
+    apply::Command,
     key_range::KeyRange,
-    state::{
-        apply::Command,
-        mvcc::{MvccStore, RangeBudget, fits_in_budget},
-        tree::{Action, path},
-    },
+    mvcc::{MvccStore, RangeBudget, fits_in_budget},
+    tree::{Action, path},
 };
 
 /// An operation costs one unit. So do these numbers of bytes and of scanned keys.
@@ -101,12 +99,10 @@ mod tests {
     use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest};
 
     use super::*;
-    use crate::core::{
-        server::isolated_server,
-        state::{
-            mvcc::{WriteTxn, WriterDisk},
-            tree::TreeWrite,
-        },
+    use crate::server::isolated_server;
+    use quorate_state::{
+        mvcc::{WriteTxn, WriterDisk},
+        tree::TreeWrite,
     };
 
     #[test]

@@ -9,9 +9,8 @@ use std::{
 use crossbeam_channel::Receiver;
 use parking_lot::{Mutex, RwLock};
 
-use crate::core::{
+use crate::{
     clock::Clock,
-    raft::Committed,
     server::{
         ApplyProgress, ApplyTask, CompactHashes, FlushSignal, LeaseClock, PendingRequests, Progress, ResponseBudget,
         SweepProgress,
@@ -19,13 +18,14 @@ use crate::core::{
         metrics::{AppliedCounts, Metrics},
         watch::watch_loop::WatchHandle,
     },
-    state::{
-        apply::{Applied, Applier, Effect, Fault, Reads},
-        membership::Membership,
-        mvcc::StoredRevisions,
-    },
-    storage::backend::{Backend, Durable},
 };
+use quorate_raft::Committed;
+use quorate_state::{
+    apply::{Applied, Applier, Effect, Fault, Reads},
+    membership::Membership,
+    mvcc::StoredRevisions,
+};
+use quorate_storage::backend::{Backend, Durable};
 
 /// Memory for changes that are not on disk yet. Above it, apply waits for the flusher.
 const OVERLAY_BYTES_MAX: usize = 512 * 1024 * 1024;

@@ -11,10 +11,8 @@ use parking_lot::{Condvar, Mutex};
 use quorate_proto::peer as wire;
 use tokio::sync::oneshot;
 
-use crate::core::{
-    peer::message_type,
-    raft::{AppliedState, Configuration, Followers, LogFault},
-};
+use crate::peer::message_type;
+use quorate_raft::{AppliedState, Configuration, Followers, LogFault};
 
 use super::{node_handle::ReadError, node_loop::ProposedChange};
 

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::core::{
-    raft::{LogEntry, LogFault, LogState, LogStore, LogWrite},
-    server::{metrics::Metrics, now},
-};
+use crate::server::{metrics::Metrics, now};
+use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 
 /// Forwards all calls to the log. Each write is one sync, so its time is reported as the sync time.
 pub struct MeasuredLog {

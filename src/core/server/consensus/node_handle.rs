@@ -13,10 +13,8 @@ use super::{
     mailbox::{Control, Mailbox, MailboxError},
     node_loop::ProposedChange,
 };
-use crate::core::{
-    raft::{Followers, Leadership, MembershipChange, Role, Status},
-    server::{Progress, Unavailable},
-};
+use crate::server::{Progress, Unavailable};
+use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status};
 
 impl From<MailboxError> for Unavailable {
     fn from(error: MailboxError) -> Self {

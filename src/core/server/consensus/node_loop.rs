@@ -34,17 +34,16 @@ use super::{
     mailbox::{Control, Inbox, Mailbox},
     node_handle::{NodeHandle, PublishedStatus, ReadError},
 };
-use crate::core::{
+use crate::{
     clock::Clock,
     peer::{SharedTransport, message_type},
-    raft::{
-        AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite, Node, NodeOptions, Role,
-        recover,
-    },
     server::{ApplyTask, Unavailable, metrics::Metrics},
-    state::apply::Proposal,
-    storage::wal::LogWriter,
 };
+use quorate_raft::{
+    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite, Node, NodeOptions, Role, recover,
+};
+use quorate_state::apply::Proposal;
+use quorate_storage::wal::LogWriter;
 
 /// Missed ticks that are made up for after a pause. More would only cause needless elections.
 const MISSED_TICKS_MAX: u32 = 2;

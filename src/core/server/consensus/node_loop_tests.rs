@@ -20,20 +20,21 @@ use super::{
     node_handle::{NodeHandle, ReadError},
     node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
 };
-use crate::core::{
+use crate::{
     clock::Clock,
     peer::{NoPeers, SharedTransport, Transport, message_type},
-    raft::{
-        AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange, NodeOptions,
-        Role, bootstrap, memory_log::MemoryLog,
-    },
     server::{ApplyTask, Progress, Unavailable},
-    state::{
-        apply::{Command, Proposal},
-        auth::Author,
-    },
-    storage::wal::EngineLog,
 };
+use quorate_raft::{
+    AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange, NodeOptions,
+    Role, bootstrap,
+};
+use quorate_state::{
+    apply::{Command, Proposal},
+    auth::Author,
+};
+use quorate_storage::wal::EngineLog;
+use quorate_testing::MemoryLog;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -66,7 +67,17 @@ struct Member {
 fn options(id: u64, tick: Duration) -> LoopOptions {
     LoopOptions {
         // The raft library draws the election timeouts, as in a server.
-        node: NodeOptions { election_seed: None, pre_vote: true, window_bytes_max: 1 << 20, ..NodeOptions::for_tests(id) },
+        node: NodeOptions {
+            id,
+            election_ticks: 10,
+            election_seed: rand::random(),
+            pre_vote: true,
+            start_nonce: id,
+            window_bytes_max: 1 << 20,
+            append_bytes_max: quorate_raft::APPEND_BYTES_MAX,
+            cut_entries_min: 256,
+            kept_bytes_max: u64::MAX,
+        },
         tick,
         request_timeout: Duration::from_millis(300),
         catch_up_entries: 100,
@@ -82,7 +93,7 @@ fn member(id: u64, voters: &[u64], log: Arc<dyn LogStore>, transport: SharedTran
     let (dropped_in, dropped) = unbounded();
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
-        metrics: Arc::new(crate::core::server::metrics::Metrics::new(&[], false)),
+        metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
         apply: Box::new(move |task| drop(tasks_in.send(task))),
         transport,
         dropped: Box::new(move |id, _| dropped_in.send(id).unwrap()),
@@ -467,7 +478,7 @@ impl Stepped {
         let (tasks_in, tasks) = unbounded();
         let sent = Arc::new(SentMessages::default());
         let wiring = Wiring {
-            metrics: Arc::new(crate::core::server::metrics::Metrics::new(&[], false)),
+            metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
             transport: Arc::clone(&sent) as _,
             dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 
-use crate::core::{
+use crate::{
     limits::SERVER_VERSION,
     peer::{
         DirectoryMismatch, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
@@ -15,8 +15,8 @@ use crate::core::{
         ChangeError, ReceivedSnapshots, RemovalConfirmations, ServerHandle, Unavailable, corruption::Comparison,
         members::directory_conflicts::DirectoryConflicts,
     },
-    state::{alarm::AlarmKind, apply::Command, refusal::Refusal},
 };
+use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 /// Handles what other members send.
 pub struct PeerHandler {

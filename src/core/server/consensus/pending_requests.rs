@@ -11,13 +11,11 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::core::{
-    server::{
-        Unavailable,
-        admission::{response_budget::BudgetCharge, write_admission::WritePermit},
-    },
-    state::{apply::Reply, refusal::Refusal},
+use crate::server::{
+    Unavailable,
+    admission::{response_budget::BudgetCharge, write_admission::WritePermit},
 };
+use quorate_state::{apply::Reply, refusal::Refusal};
 
 /// The outcome of a request.
 pub type Outcome = Result<Result<Reply, Refusal>, Unavailable>;

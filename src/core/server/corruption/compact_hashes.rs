@@ -15,11 +15,9 @@ use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::core::{
-    server::{FlushSignal, SweepProgress},
-    state::mvcc::{View, hash_changes_in, hash_view},
-    storage::backend::{Backend, BackendError, Pin},
-};
+use crate::server::{FlushSignal, SweepProgress};
+use quorate_state::mvcc::{View, hash_changes_in, hash_view};
+use quorate_storage::backend::{Backend, BackendError, Pin};
 
 /// Number of hashes kept. Source: etcd.
 const HASHES_MAX: usize = 10;

@@ -6,11 +6,9 @@ use futures_util::future::join_all;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
 
 use super::ServerHandle;
-use crate::core::{
-    peer::{HashLink, HashScope},
-    state::{alarm::AlarmKind, membership::quorum},
-    storage::backend::DAMAGE_REMEDY,
-};
+use crate::peer::{HashLink, HashScope};
+use quorate_state::{alarm::AlarmKind, membership::quorum};
+use quorate_storage::backend::DAMAGE_REMEDY;
 
 /// Revisions that a starting member compares, and how long it waits for their hashes.
 const REVISIONS_AT_START: i64 = 1000;

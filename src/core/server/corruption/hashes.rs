@@ -4,14 +4,12 @@ use quorate_proto::peer::HashReply;
 use tonic::Status;
 
 use super::ServerHandle;
-use crate::core::{
-    peer::HashScope,
-    state::{
-        mvcc::{KvHash, MvccStore, hash_changes, hash_kv},
-        refusal::Refusal,
-    },
-    storage::backend::BackendError,
+use crate::peer::HashScope;
+use quorate_state::{
+    mvcc::{KvHash, MvccStore, hash_changes, hash_kv},
+    refusal::Refusal,
 };
+use quorate_storage::backend::BackendError;
 
 impl ServerHandle {
     /// Returns a hash, after everything that was acknowledged is applied.

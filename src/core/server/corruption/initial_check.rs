@@ -10,10 +10,8 @@ use std::time::Duration;
 use tonic::Code;
 
 use super::ServerHandle;
-use crate::core::{
-    peer::{HashLink, HashScope},
-    state::mvcc::KvHash,
-};
+use crate::peer::{HashLink, HashScope};
+use quorate_state::mvcc::KvHash;
 
 /// How long other members have to connect. Unreachable members are skipped.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);

@@ -15,12 +15,10 @@ use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use tokio::runtime::Handle;
 
 use super::{ServerHandle, exclusion, has_quorum_without};
-use crate::core::{
-    background::spawn_background,
-    raft::{LogFault, LogStore},
-    state::alarm::AlarmKind,
-    storage::backend::{BackendError, DAMAGE_REMEDY, Table},
-};
+use crate::background::spawn_background;
+use quorate_raft::{LogFault, LogStore};
+use quorate_state::alarm::AlarmKind;
+use quorate_storage::backend::{BackendError, DAMAGE_REMEDY, Table};
 
 /// Bytes that are read at a time.
 const STEP_BYTES: usize = 1 << 20;

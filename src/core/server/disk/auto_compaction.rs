@@ -4,12 +4,8 @@ use std::{collections::VecDeque, time::Duration};
 
 use quorate_proto::etcdserverpb::CompactionRequest;
 
-use crate::core::{
-    clock::Ticker,
-    config::AutoCompaction,
-    server::ServerHandle,
-    state::{apply::Command, refusal::Refusal},
-};
+use crate::{clock::Ticker, config::AutoCompaction, server::ServerHandle};
+use quorate_state::{apply::Command, refusal::Refusal};
 
 /// How often the number of revisions is checked. Source: etcd.
 const REVISION_INTERVAL: Duration = Duration::from_secs(300);
@@ -101,14 +97,15 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::core::{
-        clock::{self, Clock, SimulatedClock},
+    use crate::{
+        clock::{self, Clock},
         server::{background_jobs::tests::isolated_server_with, consensus::mailbox::Inbox},
-        state::{
-            apply::{Proposal, Reply},
-            mvcc::{WriteTxn, WriterDisk},
-        },
     };
+    use quorate_state::{
+        apply::{Proposal, Reply},
+        mvcc::{WriteTxn, WriterDisk},
+    };
+    use quorate_testing::SimulatedClock;
 
     const MINUTE: Duration = Duration::from_secs(60);
 
@@ -117,7 +114,7 @@ mod tests {
     fn compactions(mode: AutoCompaction, minutes: u32) -> Vec<(u32, i64)> {
         let start = clock::now();
         let simulated = Arc::new(SimulatedClock::new(start, 0));
-        let server = isolated_server_with(MINUTE, Clock::Simulated(Arc::clone(&simulated)));
+        let server = isolated_server_with(MINUTE, Clock::Custom(simulated.clone()));
         let mut running = Box::pin(run_auto_compaction(server.clone(), mode));
         let mut run = || assert!(running.as_mut().now_or_never().is_none(), "it never ends");
         run();

@@ -5,10 +5,8 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use crate::core::{
-    server::BackendFiles,
-    storage::backend::{BackendError, Batch, Durable, StoreCopy},
-};
+use crate::server::BackendFiles;
+use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
 pub const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;

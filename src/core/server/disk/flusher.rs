@@ -31,19 +31,19 @@ use tokio::sync::oneshot;
 
 use self::defragment::Defragmenting;
 use super::sweep_progress::Slice;
-use crate::core::{
+use crate::{
     clock::Clock,
-    raft::AppliedState,
     server::{
         ApplyProgress, BackendFiles, DEFRAGMENT_STEP_BYTES, Progress, SweepProgress, consensus::node_handle::NodeHandle,
         metrics::Metrics,
     },
-    state::{
-        apply::{Applier, ClosedGeneration, read_applied},
-        mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
-    },
-    storage::backend::{Backend, Batch, Compressor, Result, Sizes},
 };
+use quorate_raft::AppliedState;
+use quorate_state::{
+    apply::{Applier, ClosedGeneration, read_applied},
+    mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
+};
+use quorate_storage::backend::{Backend, Batch, Compressor, Result, Sizes};
 
 /// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
 const CHANGES_PER_FLUSH: usize = 50_000;

@@ -17,15 +17,15 @@ use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::peer as wire;
 
-use crate::core::{
+use crate::{
     peer::{Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource},
     server::consensus::node_handle::NodeHandle,
-    state::apply::read_applied,
-    storage::{
-        backend::{Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Table, table::meta},
-        data_dir::DataDir,
-        disk_space::DiskSpace,
-    },
+};
+use quorate_state::apply::read_applied;
+use quorate_storage::{
+    backend::{Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Table, table::meta},
+    data_dir::DataDir,
+    disk_space::DiskSpace,
 };
 
 /// Bytes of received rows per commit. LMDB copies them, so memory holds twice as much. Small,
@@ -368,7 +368,7 @@ impl Drop for IncomingSnapshot {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::MemoryStore;
+    use quorate_testing::MemoryStore;
 
     fn header(index: u64) -> wire::Message {
         wire::Message { snapshot: Some(wire::Snapshot { index, ..wire::Snapshot::default() }), ..wire::Message::default() }

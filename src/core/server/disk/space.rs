@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 
-use crate::core::{server::ServerHandle, state::alarm::AlarmKind, storage::backend::BackendError};
+use crate::server::ServerHandle;
+use quorate_state::alarm::AlarmKind;
+use quorate_storage::backend::BackendError;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the quota above which a warning is logged, and below which the alarm ends.

@@ -5,10 +5,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::core::{
-    state::mvcc::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, plan_sweep},
-    storage::backend::{Result, State},
-};
+use quorate_state::mvcc::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, plan_sweep};
+use quorate_storage::backend::{Result, State};
 
 /// Shared by the apply thread, which compacts, the flusher, which sweeps, and requests that wait
 /// for a physical compaction.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 
 use super::super::ServerHandle;
-use crate::core::state::apply::Command;
+use quorate_state::apply::Command;
 
 /// How often remaining times are replicated. Leases with less time left are skipped. Source: etcd.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(300);
@@ -71,12 +71,12 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::core::{
+    use crate::{
         clock::Clock,
         server::{background_jobs::tests::isolated_server, consensus::mailbox::Inbox},
-        state::apply::Proposal,
-        storage::backend::Generation,
     };
+    use quorate_state::apply::Proposal;
+    use quorate_storage::backend::Generation;
 
     #[test]
     fn only_long_leases_get_a_checkpoint() {

@@ -27,12 +27,10 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::Notify;
 
 use super::{super::ServerHandle, deadlines::Deadlines};
-use crate::core::{
-    clock::Clock,
-    state::{
-        apply::{Command, Effect, LeaseExpiry},
-        lease::Lessor,
-    },
+use crate::clock::Clock;
+use quorate_state::{
+    apply::{Command, Effect, LeaseExpiry},
+    lease::Lessor,
 };
 
 /// How often leases are checked. etcd checks every 500 ms; a shorter interval expires them closer
@@ -271,7 +269,7 @@ fn seconds(secs: i64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::Generation;
+    use quorate_storage::backend::Generation;
 
     const ELECTION: Duration = Duration::from_secs(1);
 

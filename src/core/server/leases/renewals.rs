@@ -10,7 +10,7 @@ use super::{
     super::{ServerHandle, Unavailable},
     expiry::Renewal,
 };
-use crate::core::state::apply::Command;
+use quorate_state::apply::Command;
 
 impl ServerHandle {
     /// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
@@ -117,12 +117,12 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::core::{
+    use crate::{
         clock::Clock,
         server::{background_jobs::tests::isolated_server, consensus::mailbox::Inbox},
-        state::apply::Proposal,
-        storage::backend::Generation,
     };
+    use quorate_state::apply::Proposal;
+    use quorate_storage::backend::Generation;
 
     /// Answers the waiting read with an index.
     fn answer_read(server: &ServerHandle) {

@@ -9,13 +9,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::core::{
-    raft::MembershipChange,
-    server::{ServerHandle, Unavailable},
-    state::{
-        membership::{Member, MemberChange, Operation, added_member_id, quorum},
-        refusal::Refusal,
-    },
+use crate::server::{ServerHandle, Unavailable};
+use quorate_raft::MembershipChange;
+use quorate_state::{
+    membership::{Member, MemberChange, Operation, added_member_id, quorum},
+    refusal::Refusal,
 };
 
 /// How long a member must have been connected to count as connected. Source: etcd.

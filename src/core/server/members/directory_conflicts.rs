@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::core::state::membership::{Membership, quorum};
+use quorate_state::membership::{Membership, quorum};
 
 /// See the module.
 #[derive(Default)]
@@ -61,7 +61,8 @@ impl DirectoryConflicts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{state::membership::Member, storage::backend::Generation};
+    use quorate_state::membership::Member;
+    use quorate_storage::backend::Generation;
 
     /// Why member 1 stops, if it does. `others` disagree with it; the flag says whether they knew
     /// it with another directory.

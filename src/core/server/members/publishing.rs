@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 
-use crate::core::{
-    server::{ServerHandle, Unavailable},
-    state::apply::{ClusterOrigin, Command},
-};
+use crate::server::{ServerHandle, Unavailable};
+use quorate_state::apply::{ClusterOrigin, Command};
 
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);

@@ -18,10 +18,8 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::core::{
-    server::OnRemoved,
-    state::membership::{Membership, quorum},
-};
+use crate::server::OnRemoved;
+use quorate_state::membership::{Membership, quorum};
 
 /// After the first voter has refused this member, it waits this long for others.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -85,7 +83,8 @@ impl Confirmations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{state::membership::Member, storage::backend::Generation};
+    use quorate_state::membership::Member;
+    use quorate_storage::backend::Generation;
 
     /// Members 2 to 4 are voters, 5 is a learner, 1 and 6 are removed.
     fn members() -> Membership {

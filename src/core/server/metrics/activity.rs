@@ -13,7 +13,8 @@ use quorate_proto::{
 };
 use slab::Slab;
 
-use crate::core::{key_range::parent_path, server::Unavailable, state::apply::Command};
+use crate::server::Unavailable;
+use quorate_state::{apply::Command, key_range::parent_path};
 
 /// Observations at a time.
 const OBSERVERS_MAX: usize = 8;

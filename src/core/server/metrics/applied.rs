@@ -2,7 +2,7 @@
 //! batch.
 
 use super::Metrics;
-use crate::core::state::{
+use quorate_state::{
     apply::{Effect, OpReply, Reply},
     mvcc::{ChangeKind, RevisionChanges},
     refusal::Refusal,
@@ -66,7 +66,7 @@ impl AppliedCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::state::apply::{DeleteReply, PutReply, RangeReply, TxnReply};
+    use quorate_state::apply::{DeleteReply, PutReply, RangeReply, TxnReply};
 
     #[test]
     fn nested_operations_count_and_refusals_do_not() {

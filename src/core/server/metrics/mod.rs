@@ -21,11 +21,11 @@ use prometheus::{
 };
 
 pub use applied::AppliedCounts;
-pub use grpc::{CallKind, GRPC_CODES, GrpcMethod, GrpcMetrics, MethodMetrics};
+pub use grpc::{CallKind, GrpcMethod, GrpcMetrics, MethodMetrics};
 use process::ProcessMetrics;
 pub use process::fd_limit;
 
-use crate::core::config::ServerConfig;
+use crate::config::ServerConfig;
 
 /// Bounds of a histogram: `count` bounds, starting at `first`, each `factor` times the previous
 /// one.
@@ -266,7 +266,7 @@ impl Metrics {
     /// Sets initial values that are not zero, and creates series that dashboards expect.
     fn seed(&self) {
         self.compact_revision.set(-1);
-        self.server_version.with_label_values(&[crate::core::limits::SERVER_VERSION]).set(1);
+        self.server_version.with_label_values(&[crate::limits::SERVER_VERSION]).set(1);
         for api in ["watch", "lease-keepalive"] {
             for direction in ["send", "receive"] {
                 self.stream_failures.with_label_values(&[direction, api]);

@@ -1,7 +1,7 @@
 //! Metrics of the links to other members, labelled with their ids as in etcd.
 
 use super::Metrics;
-use crate::core::peer::LinkEvent;
+use crate::peer::LinkEvent;
 
 impl Metrics {
     /// Counts an event on the link from this member, `own`, to `peer`.

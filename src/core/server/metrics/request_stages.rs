@@ -10,7 +10,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::core::clock;
+use crate::clock;
 
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;

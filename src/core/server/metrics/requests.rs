@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::Metrics;
-use crate::core::clock;
+use crate::clock;
 
 /// Measures a request, or the read of a range, until it is dropped. It counts as failed unless
 /// [`Self::succeeded`] is called.

@@ -3,16 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::core::{
-    raft::Committed,
-    server::disk::sweep_progress::{Slice, SweepProgress},
-    sim::verify::model::Model,
-    state::{
-        apply::{Applied, Applier, ClosedGeneration, Reads, SharedState, read_applied},
-        mvcc::{Flush, Revision, StoredRevisions},
-    },
-    storage::backend::{Backend, Durable, Table},
+use crate::server::disk::sweep_progress::{Slice, SweepProgress};
+use quorate_raft::Committed;
+use quorate_state::{
+    apply::{Applied, Applier, ClosedGeneration, Reads, SharedState, read_applied},
+    mvcc::{Flush, Revision, StoredRevisions},
 };
+use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_verify::model::Model;
 
 pub struct TestMember {
     disk: Arc<dyn Durable>,

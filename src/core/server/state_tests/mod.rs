@@ -13,26 +13,25 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
 
-use crate::core::{
-    raft::{Committed, EntryKind},
-    sim::verify::model::{Model, range},
-    state::{
-        apply::{Applied, Command, Proposal, Reply, range_options},
-        mvcc::{
-            MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View, hash_kv, hash_view, run_range, run_range_within,
-        },
-    },
-    storage::backend::{Durable, Lmdb, MemoryStore},
-};
 use draw::Draw;
 use member::TestMember;
+use quorate_raft::{Committed, EntryKind};
+use quorate_state::{
+    apply::{Applied, Command, Proposal, Reply, range_options},
+    mvcc::{
+        MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View, hash_kv, hash_view, run_range, run_range_within,
+    },
+};
+use quorate_storage::backend::{Durable, Lmdb};
+use quorate_testing::MemoryStore;
+use quorate_verify::model::{Model, range};
 
 const STEPS: usize = 160;
 
 /// A hash that a compaction requested and that is computed later.
 struct LateHash {
     view: View,
-    _pin: crate::core::storage::backend::Pin,
+    _pin: quorate_storage::backend::Pin,
     compact: i64,
     expected: u32,
 }

@@ -6,15 +6,13 @@ use quorate_proto::{
     mvccpb::{Event, KeyValue, event::EventType},
 };
 
-use crate::core::{
-    api::{grpc::error::ApiError, kv::encoding as stored},
-    sim::verify::history::{Answer, Call},
-    state::{
-        apply::{Command, OpReply, RangeReply, Reply},
-        mvcc::{ChangeKind, RangeResult, RevisionChanges},
-        refusal::Refusal,
-    },
+use crate::api::{grpc::error::ApiError, kv::encoding as stored};
+use quorate_state::{
+    apply::{Command, OpReply, RangeReply, Reply},
+    mvcc::{ChangeKind, RangeResult, RevisionChanges},
+    refusal::Refusal,
 };
+use quorate_verify::history::{Answer, Call};
 
 /// The call that a client would make for this command. `None` for commands that only members send.
 pub fn call(command: &Command) -> Option<Call> {

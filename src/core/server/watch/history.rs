@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::core::{
-    state::mvcc::{MvccStore, RevisionChanges},
-    storage::backend::BackendError,
-    watch::{History, HistoryError},
-};
+use crate::watch::{History, HistoryError};
+use quorate_state::mvcc::{MvccStore, RevisionChanges};
+use quorate_storage::backend::BackendError;
 
 /// Gives the watch hub access to the store.
 pub struct StoreHistory(pub Arc<MvccStore>);

@@ -5,7 +5,7 @@
 //!   After a refusal, the hub is notified when half of the queue is free.
 //! - When all streams together hold [`WATCH_QUEUES_BYTES`], only empty queues accept events.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
-//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::core::limits::WATCH_REQUESTS_IN_FLIGHT) responses.
+//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::limits::WATCH_REQUESTS_IN_FLIGHT) responses.
 
 use std::{
     collections::VecDeque,
@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tonic::Status;
 
-use crate::core::{
+use crate::{
     limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES, WATCH_QUEUES_BYTES},
     watch::{Delivery, Full, Notice, Outlet},
 };
@@ -208,7 +208,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::core::watch::Events;
+    use crate::watch::Events;
 
     fn events(bytes: &Bytes) -> Delivery {
         Delivery { watch_id: 0, revision: 1, may_fragment: false, notice: Notice::Events(Events::One(bytes.clone())) }

@@ -27,7 +27,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::queue::{QueuedEvents, WatchQueue};
-use crate::core::{
+use crate::{
     limits::{
         WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES, WATCHERS_BYTES_GUARANTEED,
         WATCHERS_BYTES_PER_STREAM,
@@ -420,7 +420,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::core::{
+    use crate::{
         limits::WATCH_QUEUE_RESPONSES,
         watch::{
             Notice,
@@ -541,7 +541,7 @@ mod tests {
             rig.commit("a", &large);
         }
         until("blocked", || rig.handle.facts().slow_watchers == 1).await;
-        assert!(responses.queued().1 <= crate::core::limits::WATCH_QUEUE_BYTES);
+        assert!(responses.queued().1 <= crate::limits::WATCH_QUEUE_BYTES);
         let mut seen = 0;
         while seen < 20 {
             seen += decode(&next(&mut responses).await.unwrap()).len();

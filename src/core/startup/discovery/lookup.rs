@@ -7,7 +7,7 @@ use super::{
     srv::{CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
     url_target::UrlTarget,
 };
-use crate::core::config::{InitialMember, SrvDiscovery};
+use crate::config::{InitialMember, SrvDiscovery};
 
 /// Returns the members that the records of a domain describe. `name` is the name of this member.
 ///

@@ -17,7 +17,7 @@ pub mod url_target;
 
 use thiserror::Error;
 
-use crate::core::security::tls::connect::UrlRefused;
+use crate::security::tls::connect::UrlRefused;
 
 pub use lookup::{client_endpoints, client_records, server_members};
 pub use service::join;

@@ -11,7 +11,7 @@
 use bytes::Bytes;
 
 use super::DiscoveryError;
-use crate::core::config::InitialMember;
+use crate::config::InitialMember;
 
 const PREFIX: &str = "/_etcd/registry";
 /// Largest valid cluster size.
@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn mangled_registrations_are_ignored() {
         let good = [b"m1=http://a:2380,m1=http://b:2380".to_vec(), b"3".to_vec(), b"m=unix:///run/q".to_vec()];
-        crate::mangle::never_panics(&good, |bytes| {
+        quorate_testing::mangle::never_panics(&good, |bytes| {
             if let Some(registration) = parse("T", KEY, bytes, 2) {
                 assert!(!registration.member.peer_urls.is_empty());
             }

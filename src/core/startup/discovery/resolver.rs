@@ -74,7 +74,7 @@ mod tests {
         super::{srv, url_target::UrlTarget},
         *,
     };
-    use crate::core::state::membership::parse_url;
+    use quorate_state::membership::parse_url;
 
     #[test]
     fn mangled_dns_answers_are_handled() {
@@ -91,7 +91,7 @@ mod tests {
             Some(message.answers.iter().filter_map(|answer| record(&answer.data)).collect())
         };
         assert_eq!(read(&answer).unwrap(), [SrvRecord { priority: 10, weight: 5, port: 2380, target: "m1.example".into() }]);
-        crate::mangle::never_panics(&[answer], |bytes| {
+        quorate_testing::mangle::never_panics(&[answer], |bytes| {
             let ordered = srv::in_order(read(bytes).unwrap_or_default(), |most| most);
             let places: Vec<_> =
                 ordered.iter().map(|record| UrlTarget { url: record.url("http"), addresses: [].into() }).collect();

@@ -27,7 +27,7 @@ use super::{
     DiscoveryError,
     registry::{self, Registration},
 };
-use crate::core::{
+use crate::{
     clock,
     config::{InitialMember, ServiceDiscovery},
     security::tls::{ClientTls, connect::Connector},

@@ -3,7 +3,7 @@
 //! Source: RFC 2782 for the order; etcd 3.7 for the names, and for one member per record.
 
 use super::{DiscoveryError, url_target::UrlTarget};
-use crate::core::config::InitialMember;
+use crate::config::InitialMember;
 
 /// Service name for peer ports.
 pub const SERVER_SERVICE: &str = "etcd-server";

@@ -4,10 +4,8 @@ use std::{collections::BTreeSet, net::IpAddr};
 
 use futures_util::future::join_all;
 
-use crate::core::{
-    host_names,
-    state::membership::{UrlAddress, parse_url},
-};
+use crate::host_names;
+use quorate_state::membership::{UrlAddress, parse_url};
 
 /// A URL with the addresses of its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,13 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use quorate_proto::peer as wire;
 
-use crate::core::{clock, config::ServerConfig, peer, peer::AskError, raft::term_max, security::tls::ClientTls};
+use crate::{
+    clock,
+    config::ServerConfig,
+    peer::{self, AskError},
+    security::tls::ClientTls,
+};
+use quorate_raft::term_max;
 
 /// Timeout of the first query. Source: etcd.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(1);

@@ -7,12 +7,12 @@ use super::{
     JoinError,
     asking::{Answer, KnownMember},
 };
-use crate::core::{
+use crate::{
     config::{InitialMember, ServerConfig},
     limits::CLUSTER_VERSION,
     server::Identity,
-    state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions},
 };
+use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions};
 
 /// Identity of this member in its cluster, and all members.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,11 +28,11 @@ use super::{
     discovery::{self, DiscoveryError},
     opening::identity_from_flags,
 };
-use crate::core::{
+use crate::{
     config::{ClusterSource, ServerConfig, SrvDiscovery},
     server::Identity,
-    state::membership::{Member, member_id},
 };
+use quorate_state::membership::{Member, member_id};
 
 /// How long the members of an existing cluster may be unreachable.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -190,7 +190,7 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
     if config.initial_cluster.iter().all(|member| member.name == config.name) {
         return Err(JoinError::NobodyToAsk { name: config.name.clone() });
     }
-    let began = crate::core::clock::now();
+    let began = crate::clock::now();
     let mut without_this_member = 0;
     let mut limit = asking::QUERY_TIMEOUT;
     loop {

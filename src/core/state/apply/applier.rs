@@ -27,10 +27,8 @@ use super::{
     shared_state::SharedState,
     tree, txn,
 };
-use crate::core::{
-    raft::{AppliedState, Committed, Configuration, EntryKind, MembershipChange},
-    storage::backend::{BackendError, Durable, DurableRead, Generation, State, Table, table::meta},
-};
+use quorate_raft::{AppliedState, Committed, Configuration, EntryKind, MembershipChange};
+use quorate_storage::backend::{BackendError, Durable, DurableRead, Generation, State, Table, table::meta};
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.
 #[derive(Debug, thiserror::Error)]

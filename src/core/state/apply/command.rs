@@ -343,7 +343,7 @@ mod tests {
     use quorate_proto::etcdserverpb::{AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp, request_op};
 
     use super::*;
-    use crate::mangle::never_panics;
+    use quorate_testing::mangle::never_panics;
 
     #[test]
     fn the_encoding_is_that_of_the_internal_raft_request() {

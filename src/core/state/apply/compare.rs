@@ -15,7 +15,8 @@ use quorate_proto::etcdserverpb::{
 };
 
 use super::super::mvcc::{Found, RangeBudget, View, value_of};
-use crate::core::{key_range::KeyRange, storage::backend::Result};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::Result;
 
 /// What may be read to evaluate compares one by one: a few milliseconds of work.
 const SEPARATE_LIMIT: RangeBudget = RangeBudget { keys_max: 50_000, bytes_max: 16 * 1024 * 1024 };
@@ -339,10 +340,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::core::{
-        state::mvcc::{MvccStore, WriteTxn, WriterDisk},
-        storage::backend::{Backend, MemoryStore},
-    };
+    use crate::mvcc::{MvccStore, WriteTxn, WriterDisk};
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
 
     const KEYS: [&str; 9] = ["a", "a\0", "b", "ba", "c", "d", "e", "f", "\u{fe}"];
 

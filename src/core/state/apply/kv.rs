@@ -15,7 +15,8 @@ use super::{
     outcome::{DeleteReply, PutReply, RangeReply},
     reads::Reads,
 };
-use crate::core::{key_range::KeyRange, storage::backend::Result};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::Result;
 
 /// Converts a range request to options. Invalid sort values were refused when the request arrived.
 pub fn range_options(request: &RangeRequest) -> RangeOptions {

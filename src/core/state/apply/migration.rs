@@ -29,9 +29,9 @@ use super::{
     outcome::Effect,
     shared_state::SharedState,
 };
-use crate::core::{
+use quorate_storage::{
+    backend::{BackendError, DurableRead, Generation, Result, Table, table::meta},
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta},
 };
 
 /// Sessions whose freeze is remembered. An operator would have to fail this often in a row.

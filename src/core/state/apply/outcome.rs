@@ -10,7 +10,7 @@ use super::super::{
     refusal::Refusal,
     tree::TreeReply,
 };
-use crate::core::raft::Configuration;
+use quorate_raft::Configuration;
 
 /// The result of one entry.
 #[derive(Debug)]

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 
 use super::super::mvcc::{Found, RangeBudget, RangeOptions, RangeResult, View, run_range_within};
-use crate::core::storage::backend::Result;
+use quorate_storage::backend::Result;
 
 /// What may still be read for one reply.
 #[derive(Debug)]

@@ -5,7 +5,8 @@ use prost::Message;
 use quorate_proto::authpb;
 
 use super::super::{alarm::Alarms, auth::AuthStore, lease::Lessor, membership::Membership};
-use crate::core::storage::backend::{Batch, Durable, MemoryStore, Table};
+use quorate_storage::backend::{Batch, Durable, Table};
+use quorate_testing::MemoryStore;
 
 /// A row as one byte string, so that its key is mangled like its value: table, length of the key,
 /// key, value.
@@ -34,7 +35,7 @@ fn mangled_rows_are_loaded_or_reported_as_damaged() {
         encode_row(Table::Token, &[1; 32], &[&[0; 16][..], b"alice"].concat()),
         encode_row(Table::Meta, b"auth-revision", &3u64.to_le_bytes()),
     ];
-    crate::mangle::never_panics(&good, |bytes| {
+    quorate_testing::mangle::never_panics(&good, |bytes| {
         let Some((table, key, value)) = decode_row(bytes) else { return };
         let store = MemoryStore::default();
         store

@@ -31,10 +31,9 @@ use super::{
     },
     Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState, range_options,
 };
-use crate::core::{
-    raft::{Committed, EntryKind},
-    storage::backend::{Backend, Durable, MemoryStore, Table},
-};
+use quorate_raft::{Committed, EntryKind};
+use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_testing::MemoryStore;
 
 struct World {
     disk: Arc<MemoryStore>,
@@ -421,7 +420,7 @@ fn compare(word: &str) -> Compare {
 
 #[test]
 fn scripts_have_the_expected_output() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/state/apply/testscripts");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("apply/testscripts");
     let update = std::env::var_os("QUORATE_UPDATE_SCRIPTS").is_some();
     let mut names: Vec<_> = fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     names.sort();

@@ -17,7 +17,7 @@ use super::{
     command::Command,
     migration::Migration,
 };
-use crate::core::storage::backend::{Backend, BackendError, Durable, Generation};
+use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
 #[derive(Clone)]

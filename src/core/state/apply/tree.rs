@@ -14,7 +14,7 @@ use super::{
     reads::Reads,
     shared_state::SharedState,
 };
-use crate::core::storage::backend::BackendError;
+use quorate_storage::backend::BackendError;
 
 /// Plans a write and changes the keys. A refused write changes nothing.
 pub fn write(

@@ -15,7 +15,7 @@ use super::{
     outcome::{OpReply, TxnReply},
     reads::Reads,
 };
-use crate::core::storage::backend::Result;
+use quorate_storage::backend::Result;
 
 /// The chosen branches: whether the compares of a transaction hold, followed by the same for each
 /// nested transaction in that branch, in order.

@@ -14,7 +14,7 @@ use super::{
     AuthStore, ROOT, User,
     intervals::Intervals,
 };
-use crate::core::key_range::KeyRange;
+use crate::key_range::KeyRange;
 
 /// The user of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -13,7 +13,8 @@ use quorate_proto::{
 };
 
 use super::{super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, User};
-use crate::core::{key_range::KeyRange, storage::backend::Generation};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::Generation;
 
 /// A change of users, roles or tokens. It contains password hashes, never passwords.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::core::key_range::KeyRange;
+use crate::key_range::KeyRange;
 
 /// Separate intervals, sorted by start.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 
-use crate::core::storage::backend::{BackendError, Table, table::BACKEND_KEY_BYTES_MAX};
+use quorate_storage::backend::{BackendError, Table, table::BACKEND_KEY_BYTES_MAX};
 
 /// Bytes of a long name that are part of its row's key.
 const NAME_HEAD_BYTES: usize = 256;

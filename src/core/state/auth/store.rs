@@ -21,10 +21,8 @@ use super::{
     intervals::Intervals,
     rows::{damaged, row_key},
 };
-use crate::core::{
-    key_range::KeyRange,
-    storage::backend::{DurableRead, Generation, Result, Table, table::meta},
-};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::meta};
 
 /// The revision of users and roles before any change.
 const FIRST_REVISION: u64 = 1;

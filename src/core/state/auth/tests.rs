@@ -17,10 +17,11 @@ use super::{
     tokens::TOKENS_OF_USER_MAX,
     *,
 };
-use crate::core::{
+use quorate_storage::{
+    backend::{Durable, Generation, Table},
     revision::Revision,
-    storage::backend::{Durable, Generation, MemoryStore, Table},
 };
+use quorate_testing::MemoryStore;
 
 /// A store that tests can access as any user.
 struct World {

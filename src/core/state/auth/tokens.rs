@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use bytes::Bytes;
 
 use super::{super::refusal::AuthRefusal, AuthStore, ExpiredToken, TokenIssue, TokenRenewal, rows::damaged};
-use crate::core::storage::backend::{DurableRead, Generation, Result, Table};
+use quorate_storage::backend::{DurableRead, Generation, Result, Table};
 
 /// Limit of tokens of one user.
 pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;

@@ -22,13 +22,11 @@ use super::{
     ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
     MEMBERS, MEMBERS_REMOVED, META, Result, SCHEDULED_COMPACTION,
 };
-use crate::core::{
-    raft::{AppliedState, Configuration},
+use quorate_raft::{AppliedState, Configuration};
+use quorate_storage::{
+    backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
+    bbolt::{Buckets, Database, ReadAt},
     revision::Revision,
-    storage::{
-        backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
-        bbolt::{Buckets, Database, ReadAt},
-    },
 };
 
 /// Value of each entry of the bucket `members_removed`.

@@ -21,12 +21,13 @@ use super::{
     ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, EtcdFileError, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
     META, Result, SCHEDULED_COMPACTION, damaged,
 };
-use crate::core::{
-    revision::Revision,
-    storage::{
-        backend::{Batch, Compressor, Durable, Table, Version, table, table::meta},
-        bbolt::{Database, ReadAt},
+use quorate_storage::{
+    backend::{
+        Batch, Compressor, Durable, Table, Version,
+        table::{self, meta},
     },
+    bbolt::{Database, ReadAt},
+    revision::Revision,
 };
 
 /// Bytes of records in one commit. Index rows are sorted within a commit, so larger ones change

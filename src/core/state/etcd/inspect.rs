@@ -10,11 +10,11 @@ use super::{
     EtcdFileError, KEY, LEASE, LeaseRow, META, Result, damaged,
     import::{compact_revision, parse_record},
 };
-use crate::core::{
-    limits::CLUSTER_VERSION,
+use crate::membership::CLUSTER_VERSION;
+use crate::membership::compare_versions;
+use quorate_storage::{
+    bbolt::{Cursor, Database, ReadAt},
     revision::Revision,
-    state::membership::compare_versions,
-    storage::bbolt::{Cursor, Database, ReadAt},
 };
 
 /// Summary of a file. Source: etcd 3.7, `etcdutl snapshot status`.

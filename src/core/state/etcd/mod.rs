@@ -39,10 +39,8 @@ pub use inspect::{
     status_of_file,
 };
 
-use crate::core::{
-    limits::CLUSTER_VERSION,
-    storage::{backend::BackendError, bbolt::BboltError},
-};
+use crate::membership::CLUSTER_VERSION;
+use quorate_storage::{backend::BackendError, bbolt::BboltError};
 
 const ALARM: &[u8] = b"alarm";
 const CLUSTER: &[u8] = b"cluster";

@@ -7,16 +7,15 @@ use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
 use super::{EtcdFileError, FileHash, FileStatus, export, hash_kv_of_file, import, status_of_file};
-use crate::core::{
-    state::{
-        lease::Lessor,
-        mvcc::{MvccStore, hash_kv},
-    },
-    storage::{
-        backend::{Backend, Durable, DurableRead, MemoryStore, Table},
-        bbolt::{Database, measure, write},
-    },
+use crate::{
+    lease::Lessor,
+    mvcc::{MvccStore, hash_kv},
 };
+use quorate_storage::{
+    backend::{Backend, Durable, DurableRead, Table},
+    bbolt::{Database, measure, write},
+};
+use quorate_testing::MemoryStore;
 
 const PLAIN: &[u8] = include_bytes!("../../../../tests/cli/data/etcd/plain-snapshot.db.gz");
 const USERS: &[u8] = include_bytes!("../../../../tests/cli/data/etcd/users-snapshot.db.gz");

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, ops::Bound};
 
 use bytes::Bytes;
 
-use crate::core::{
+use quorate_storage::{
+    backend::{BackendError, DurableRead, Generation, Result, Table, table},
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, Generation, Result, Table, table},
 };
 
 /// A granted lease.

@@ -136,7 +136,7 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::Generation;
+    use quorate_storage::backend::Generation;
 
     fn member(id: u64, is_learner: bool) -> Member {
         let peer_urls = vec![format!("http://m{id}:2380")];
@@ -205,7 +205,7 @@ mod tests {
     fn mangled_changes_never_panic() {
         let changes = [Operation::Add, Operation::Promote, Operation::Remove].map(|of| MemberChange::new(of, member(4, true)));
         let good = changes.map(|change| change.encode_to_vec());
-        crate::mangle::never_panics(&good, |bytes| {
+        quorate_testing::mangle::never_panics(&good, |bytes| {
             if let Some(change) = MemberChange::from_context(bytes) {
                 assert!(change.id != 0 && MemberChange::from_context(&change.encode_to_vec()) == Some(change.clone()));
                 let _ = cluster().check(&change);

@@ -21,9 +21,9 @@ pub use change::{MemberChange, Operation};
 pub use ids::{added_member_id, cluster_id, member_id};
 pub use quorum::quorum;
 pub use urls::{ParsedUrl, UrlAddress, UrlError, check_peer_urls, parse_url};
-pub use version::{UNDECIDED_CLUSTER_VERSION, compare_versions, next_cluster_version};
+pub use version::{CLUSTER_VERSION, UNDECIDED_CLUSTER_VERSION, compare_versions, next_cluster_version};
 
-use crate::core::storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 /// A member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -192,7 +192,8 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::core::storage::backend::{Backend, MemoryStore};
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
 
     #[test]
     fn first_origin_of_a_cluster_remains() {
@@ -214,7 +215,7 @@ mod tests {
     #[test]
     fn mangled_members_never_panic() {
         let member = Member { id: 7, name: "m".into(), peer_urls: vec!["http://a:1".into()], ..Member::default() };
-        crate::mangle::never_panics(&[member.encode()], |bytes| {
+        quorate_testing::mangle::never_panics(&[member.encode()], |bytes| {
             if let Some(member) = Member::decode(bytes) {
                 assert_eq!(Member::decode(&member.encode()), Some(member));
             }

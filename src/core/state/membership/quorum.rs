@@ -59,7 +59,7 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::Generation;
+    use quorate_storage::backend::Generation;
 
     /// Voters of which the first `started` have started.
     fn members(voters: u64, started: u64) -> Membership {

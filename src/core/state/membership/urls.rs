@@ -144,7 +144,7 @@ mod tests {
     fn mangled_urls_are_refused_or_end_with_their_address() {
         let good =
             ["http://10.0.0.1:2380", "https://[::1]:2380", "unix:///run/q.sock", "http://\u{fc}ber.example:80", "http://h:"];
-        crate::mangle::never_panics_on_text(&good, |text| {
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
             let is_end = |address| match address {
                 UrlAddress::Tcp { host, port } => !host.is_empty() && text.ends_with(&port.to_string()),
                 UrlAddress::Unix(path) => text.ends_with(path.to_str().unwrap()),

@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+/// Cluster version and storage version that this server reports.
+pub const CLUSTER_VERSION: &str = "3.7.0";
 /// The cluster version until the versions of all members are known. Source: etcd 3.7.
 pub const UNDECIDED_CLUSTER_VERSION: &str = "3.0.0";
 

@@ -24,9 +24,9 @@ use std::{collections::BTreeSet, iter::Peekable};
 use bytes::Bytes;
 
 use super::record::key_in;
-use crate::core::{
+use quorate_storage::{
+    backend::{BackendError, DurableRead, IndexKey, LongIndex, Result, Table, Version, table, unpack_record},
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, IndexKey, LongIndex, Result, Table, Version, table, unpack_record},
 };
 
 /// Bytes of keys at which a plan takes no further revision. They are kept in memory.

@@ -9,9 +9,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::compact::{SweepSlice, SweptRow};
-use crate::core::{
+use quorate_storage::{
+    backend::{
+        Backend, Batch, Durable, Generation, IndexKey, Result, State, Table,
+        table::{self, meta},
+    },
     revision::Revision,
-    storage::backend::{Backend, Batch, Durable, Generation, IndexKey, Result, State, Table, table, table::meta},
 };
 
 /// A generation that is being written to disk.

@@ -103,10 +103,9 @@ mod tests {
         super::{MvccStore, RangeBudget, RangeOptions, View, WriteTxn, WriterDisk, run_range, run_range_within},
         *,
     };
-    use crate::core::{
-        key_range::KeyRange,
-        storage::backend::{Backend, MemoryStore},
-    };
+    use crate::key_range::KeyRange;
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
 
     fn key(text: &'static str) -> Bytes {
         Bytes::from_static(text.as_bytes())

@@ -12,10 +12,10 @@ use super::{
     store::{MvccStore, RevisionRefusal},
     view::View,
 };
-use crate::core::{
-    key_range::KeyRange,
+use crate::key_range::KeyRange;
+use quorate_storage::{
+    backend::{BackendError, Result, Table},
     revision::Revision,
-    storage::backend::{BackendError, Result, Table},
 };
 
 /// The name of etcd's bucket, with which every hash begins.

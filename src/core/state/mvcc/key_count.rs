@@ -6,7 +6,8 @@
 use bytes::Bytes;
 
 use super::MvccStore;
-use crate::core::{key_range::KeyRange, storage::backend::Result};
+use crate::key_range::KeyRange;
+use quorate_storage::backend::Result;
 
 /// How the number of keys has changed between two revisions.
 #[derive(Clone, Copy, Default)]

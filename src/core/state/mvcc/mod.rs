@@ -42,4 +42,4 @@ pub use usage::{middle_key, usage_by_prefix};
 pub use view::{Found, View};
 pub use write_txn::{WriteTxn, WriterDisk};
 
-pub use crate::core::revision::Revision;
+pub use quorate_storage::revision::Revision;

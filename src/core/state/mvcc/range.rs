@@ -8,7 +8,8 @@ use super::{
     record::{decode_record, value_of, without_value},
     view::{Found, Records, View},
 };
-use crate::core::{key_range::KeyRange, revision::Revision, storage::backend::Result};
+use crate::key_range::KeyRange;
+use quorate_storage::{backend::Result, revision::Revision};
 
 /// Approximate size of the numbers in a record.
 const NUMBERS_BYTES: usize = 16;

@@ -13,9 +13,9 @@ use super::{
     store::MvccStore,
     view::View,
 };
-use crate::core::{
+use quorate_storage::{
+    backend::{Result, Table, Version, table::meta},
     revision::Revision,
-    storage::backend::{Result, Table, Version, table::meta},
 };
 
 /// A record with its revision.

@@ -11,9 +11,9 @@ use prost::{
 };
 use quorate_proto::mvccpb::KeyValue;
 
-use crate::core::{
+use quorate_storage::{
+    backend::{BackendError, Table, Version},
     revision::Revision,
-    storage::backend::{BackendError, Table, Version},
 };
 
 /// The field number of `KeyValue.value`.

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use crossbeam_skiplist::{SkipMap, map::Entry};
 
 use super::view::{Found, View};
-use crate::core::{
-    key_range::KeyRange,
+use crate::key_range::KeyRange;
+use quorate_storage::{
+    backend::{BackendError, DurableRead, IndexKey, OverlayVersion, Result, Rows, Table, Version, table},
     revision::Revision,
-    storage::backend::{BackendError, DurableRead, IndexKey, OverlayVersion, Result, Rows, Table, Version, table},
 };
 
 /// Consecutive deleted keys from which on a gap is remembered.

@@ -14,9 +14,9 @@ use super::{
     record::{decode_record, delete_event_record},
     view::View,
 };
-use crate::core::{
+use quorate_storage::{
+    backend::{Backend, BackendError, Durable, DurableRead, Result, Table, table::meta},
     revision::Revision,
-    storage::backend::{Backend, BackendError, Durable, DurableRead, Result, Table, table::meta},
 };
 
 /// Why a revision can't be read.

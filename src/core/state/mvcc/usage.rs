@@ -9,10 +9,10 @@ use super::{
     record::key_in,
     view::{Found, View},
 };
-use crate::core::{
-    key_range::parent_path,
+use crate::key_range::parent_path;
+use quorate_storage::{
+    backend::{BackendError, IndexKey, Result, Table, Version, table},
     revision::Revision,
-    storage::backend::{BackendError, IndexKey, Result, Table, Version, table},
 };
 
 /// The largest paths are reported, up to this number. The total includes all.

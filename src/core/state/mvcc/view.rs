@@ -12,12 +12,10 @@ use super::{
     record::value_of,
     scan::Scan,
 };
-use crate::core::{
-    key_range::KeyRange,
+use crate::key_range::KeyRange;
+use quorate_storage::{
+    backend::{BackendError, DurableRead, Generation, Result, State, Table, Version, table, unpack_record, unpacked_len},
     revision::Revision,
-    storage::backend::{
-        BackendError, DurableRead, Generation, Result, State, Table, Version, table, unpack_record, unpacked_len,
-    },
 };
 
 /// Bytes of records from which on [`View::read_records`] reports their size, whenever it has doubled.

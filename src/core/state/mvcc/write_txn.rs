@@ -12,10 +12,10 @@ use super::{
     store::MvccStore,
     view::{Found, View, newest_on_disk},
 };
-use crate::core::{
-    key_range::KeyRange,
+use crate::key_range::KeyRange;
+use quorate_storage::{
+    backend::{DurableRead, Generation, Result, State, Version, table},
     revision::Revision,
-    storage::backend::{DurableRead, Generation, Result, State, Version, table},
 };
 
 /// The writer's disk transaction, kept open for a batch of write transactions.

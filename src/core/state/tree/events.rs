@@ -16,11 +16,8 @@ use super::{
     Action, Event, Node, Reader, Scope, path,
     records::{self, LAST_WRITE, LastWrite},
 };
-use crate::core::{
-    revision::Revision,
-    state::mvcc::{MvccStore, View, key_in},
-    storage::backend::Result,
-};
+use crate::mvcc::{MvccStore, View, key_in};
+use quorate_storage::{backend::Result, revision::Revision};
 
 /// Limits for the children of an event. Above them it has none, and the client must read the directory.
 const CHILDREN_MAX: usize = 1000;

@@ -8,11 +8,11 @@ use super::{
     Node, Problem, Scope, TreeRefusal, path,
     records::{self, DIRECTORY, EXPIRY, Expiry},
 };
-use crate::core::{
+use crate::{
     key_range::KeyRange,
-    state::mvcc::{Found, View, decode_record},
-    storage::backend::Result,
+    mvcc::{Found, View, decode_record},
 };
+use quorate_storage::backend::Result;
 
 /// The prefixes of the keys that imply their parent directories: files, and records of directories.
 const NODE_PREFIXES: [&[u8]; 2] = [b"", DIRECTORY];

@@ -7,10 +7,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::Action;
-use crate::core::{
-    state::mvcc::{Found, View, value_of},
-    storage::backend::Result,
-};
+use crate::mvcc::{Found, View, value_of};
+use quorate_storage::backend::Result;
 
 /// Followed by the path of a directory. The value is empty.
 pub const DIRECTORY: &[u8] = b"!v2/dir";

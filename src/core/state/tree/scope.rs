@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::DeleteRangeRequest;
 
 use super::path;
-use crate::core::state::{
+use crate::{
     auth::{AuthStore, Author},
     refusal::AuthRefusal,
 };

@@ -7,13 +7,11 @@ use super::{
     Action, Event, Node, Problem, Reader, Scope, TreeRefusal, path,
     records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, LastWrite},
 };
-use crate::core::{
-    state::{
-        auth::{AuthStore, Author},
-        refusal::AuthRefusal,
-    },
-    storage::backend::BackendError,
+use crate::{
+    auth::{AuthStore, Author},
+    refusal::AuthRefusal,
 };
+use quorate_storage::backend::BackendError;
 
 /// The replicated command for a write.
 #[derive(Clone, PartialEq, Eq, Message)]

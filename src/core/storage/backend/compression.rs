@@ -232,10 +232,8 @@ impl Batch for CompressingBatch<'_> {
 mod tests {
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
-    use super::{
-        super::{Durable, MemoryStore},
-        *,
-    };
+    use super::{super::Durable, *};
+    use crate::memory_store::MemoryStore;
 
     /// Returns records with the same random start of `shared` bytes, and a random rest.
     fn records(seed: u64, shared: usize) -> Vec<Vec<u8>> {

@@ -111,7 +111,8 @@ impl Batch for RecordingBatch<'_> {
 mod tests {
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
-    use super::{super::MemoryStore, *};
+    use super::*;
+    use crate::memory_store::MemoryStore;
 
     fn change(random: &mut StdRng, batch: &mut dyn Batch) -> Result<()> {
         (0..30).try_for_each(|_| {

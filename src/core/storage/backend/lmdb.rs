@@ -28,7 +28,7 @@ use super::{
     BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
     table::SECOND_RECORD_TREE,
 };
-use crate::core::storage::writeback::Writeback;
+use crate::writeback::Writeback;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -260,7 +260,7 @@ pub(super) fn remedy(error: &heed::Error) -> String {
 ///
 /// LMDB maps this file and writes to it through the map. The file that LMDB itself creates is
 /// sparse. If the disk is full, the first write to one of its pages would kill the process.
-pub(super) fn allocate_lock_file(path: &Path) -> Result<()> {
+fn allocate_lock_file(path: &Path) -> Result<()> {
     let mut lock = path.as_os_str().to_owned();
     lock.push("-lock");
     let io = |source: std::io::Error| match source.kind() {
@@ -342,5 +342,25 @@ impl Durable for Lmdb {
 
     fn open_snapshots(&self) -> usize {
         self.snapshots.count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a full
+    /// disk, SIGBUS killed it.
+    #[test]
+    fn lock_file_is_allocated_before_it_is_mapped() {
+        use std::os::unix::fs::MetadataExt;
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("state.mdb");
+        let lock = directory.path().join("state.mdb-lock");
+        allocate_lock_file(&path).unwrap();
+        let before = std::fs::metadata(&lock).unwrap();
+        assert!(before.blocks() * 512 >= before.len(), "{before:?}");
+        drop(Lmdb::open(&path).unwrap());
+        assert_eq!(std::fs::metadata(&lock).unwrap().len(), before.len(), "LMDB asks for no more");
     }
 }

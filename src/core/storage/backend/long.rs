@@ -13,7 +13,7 @@ use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
 
 use super::{BackendError, DurableRead, IndexKey, Result, Table, Version, table, unpack_record};
-use crate::core::revision::Revision;
+use crate::revision::Revision;
 
 /// The index of long keys. The flusher writes it, any thread reads it.
 #[derive(Default)]

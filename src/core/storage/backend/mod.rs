@@ -19,11 +19,8 @@
 
 mod compression;
 mod copy;
-#[cfg(test)]
-mod damage_tests;
 mod lmdb;
 mod long;
-mod memory;
 mod overlay;
 mod pages;
 pub mod table;
@@ -37,7 +34,6 @@ pub use compression::{Compressor, Dictionaries, unpack_record, unpacked_len};
 pub use copy::StoreCopy;
 pub use lmdb::Lmdb;
 pub use long::{LongIndex, Pin};
-pub use memory::MemoryStore;
 pub use overlay::{Generation, IndexKey, Latest, OverlayVersion, RecordRow};
 pub use table::{Table, Version};
 
@@ -67,7 +63,7 @@ pub enum BackendError {
     RowCount { table: &'static str, counted: u64, found: u64 },
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
-    Missing(crate::core::revision::Revision),
+    Missing(crate::revision::Revision),
 }
 
 impl BackendError {

@@ -11,7 +11,7 @@ use crossbeam_skiplist::SkipMap;
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
 use super::{Table, Version};
-use crate::core::revision::Revision;
+use crate::revision::Revision;
 
 /// The position of a version in the index: ordered by key, then from newest to oldest.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@
 
 use prost::encoding::{decode_varint, encode_varint};
 
-use crate::core::revision::Revision;
+use crate::revision::Revision;
 
 /// A table of the backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -332,7 +332,7 @@ mod tests {
         let mut good = vec![Vec::new(), Vec::new()];
         version.encode(&mut good[0]);
         Version::TOMBSTONE.encode(&mut good[1]);
-        crate::mangle::never_panics(&good, |bytes| {
+        quorate_testing::mangle::never_panics(&good, |bytes| {
             if let Some(version) = Version::decode(bytes) {
                 let mut again = Vec::new();
                 version.encode(&mut again);

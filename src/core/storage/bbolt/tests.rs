@@ -152,7 +152,7 @@ fn changed_snapshot_has_a_wrong_digest() {
 #[test]
 fn mangled_files_never_panic() {
     let small = written(&of(&[("alarm", rows(0, 4, 0)), ("key", rows(300, 17, 40)), ("meta", rows(3, 8, 8))]));
-    crate::mangle::never_panics(&[small], |bytes| {
+    quorate_testing::mangle::never_panics(&[small], |bytes| {
         // Contents may differ, since only snapshots have a checksum.
         _ = read(bytes);
         _ = verify(&bytes);

@@ -79,7 +79,7 @@ mod tests {
     fn mangled_directories_file_is_refused() {
         let written: BTreeMap<u64, u64> = [(1, 77), (5, u64::MAX)].into();
         let file = DirectoriesFile { directories: written.clone(), checksum: checksum(&written) };
-        crate::mangle::never_panics(&[serde_json::to_vec_pretty(&file).unwrap()], |bytes| {
+        quorate_testing::mangle::never_panics(&[serde_json::to_vec_pretty(&file).unwrap()], |bytes| {
             if let Ok(read) = parse(bytes) {
                 assert_eq!(read, written);
             }

@@ -137,7 +137,7 @@ mod tests {
         (1..=2).for_each(|bytes| marker.advance(Mark { file: 3, bytes }).unwrap());
         let path = dir.path().join(NAME);
         let good = std::fs::read(&path).unwrap();
-        crate::mangle::never_panics_with_cases(500, &[good], |bytes| {
+        quorate_testing::mangle::never_panics_with_cases(500, &[good], |bytes| {
             std::fs::write(&path, bytes).unwrap();
             let mark = read(dir.path()).unwrap();
             assert!(mark == Mark::default() || (mark.file == 3 && mark.bytes <= 2), "{mark:?}");

@@ -28,10 +28,8 @@ use super::{
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
     tail::{self, End},
 };
-use crate::core::{
-    raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite},
-    storage::disk_space::DiskSpace,
-};
+use crate::disk_space::DiskSpace;
+use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
 
 /// The engine can store many logs. We use one.
 const REGION: u64 = 1;

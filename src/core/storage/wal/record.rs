@@ -15,7 +15,7 @@ use bytes::{BufMut, Bytes};
 use protobuf::{Clear, CodedInputStream, CodedOutputStream, Message, ProtobufResult, UnknownFields, reflect::MessageDescriptor};
 use raft_engine::MessageExt;
 
-use crate::core::raft::{HardState, LogEntry, LogKind, LogPoint};
+use quorate_raft::{HardState, LogEntry, LogKind, LogPoint};
 
 const HEAD_BYTES: usize = 21;
 
@@ -199,7 +199,7 @@ mod tests {
             RawEntry::new(&entry).write_to_bytes().unwrap()
         };
         let state = encode_hard_state(&HardState { term: 1, vote: 2, commit: 3 });
-        crate::mangle::never_panics(&[of("data", "context"), of("", ""), state], |bytes| {
+        quorate_testing::mangle::never_panics(&[of("data", "context"), of("", ""), state], |bytes| {
             if let Some(entry) = RawEntry::parse_from_bytes(bytes).ok().and_then(|raw| raw.into_entry().ok()) {
                 assert_eq!(RawEntry::new(&entry).write_to_bytes().unwrap(), bytes);
             }

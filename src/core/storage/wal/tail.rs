@@ -186,7 +186,7 @@ mod tests {
         let mut broken = good.clone();
         broken[first - 1] ^= 1;
         assert!(matches!(end_of(&broken, 5, 0), End::Damaged(text) if text.contains("followed by a valid record")));
-        crate::mangle::never_panics_with_cases(500, &[good.clone(), log_file(5, &[2])], |bytes| {
+        quorate_testing::mangle::never_panics_with_cases(500, &[good.clone(), log_file(5, &[2])], |bytes| {
             let found = end_of(bytes, 5, good.len());
             // The bytes between the version and the first record are not used.
             let (head, records) = (MAGIC.len() + VERSION_BYTES, MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES);

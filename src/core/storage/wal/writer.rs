@@ -13,7 +13,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use crate::core::raft::{LogFault, LogStore, LogWrite};
+use quorate_raft::{LogFault, LogStore, LogWrite};
 
 /// Maximum number of writes in one group.
 const GROUP_WRITES_MAX: usize = 64;
@@ -77,7 +77,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::core::raft::{HardState, memory_log::MemoryLog};
+    use quorate_raft::HardState;
+    use quorate_testing::MemoryLog;
 
     const TIMEOUT: Duration = Duration::from_secs(20);
 

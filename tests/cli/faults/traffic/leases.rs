@@ -1,9 +1,9 @@
 //! Leases with a few keys: renewed, revoked, or left to expire.
 
-use quorate::core::sim::verify::history::{Answer, Call};
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest,
 };
+use quorate_verify::history::{Answer, Call};
 use rand::Rng;
 
 use super::requests::{get, put};

@@ -1,6 +1,5 @@
 //! Range requests: lists with all options, also at old revisions, range deletes and transactions.
 
-use quorate::core::sim::verify::history::Call;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
     compare::{
@@ -9,6 +8,7 @@ use quorate_proto::etcdserverpb::{
     },
     range_request::{SortOrder, SortTarget},
 };
+use quorate_verify::history::Call;
 use rand::Rng;
 
 use super::requests::{compare, delete, get, list, put, then_delete, then_get, then_put, then_txn, txn};

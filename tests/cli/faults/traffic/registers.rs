@@ -1,11 +1,11 @@
 //! Four keys that all clients read, write, compare and swap, and delete.
 
 use bytes::Bytes;
-use quorate::core::sim::verify::history::Call;
 use quorate_proto::etcdserverpb::{
     PutRequest, RangeRequest,
     compare::{CompareResult::Equal, TargetUnion},
 };
+use quorate_verify::history::Call;
 use rand::Rng;
 
 use super::requests::{compare, delete, get, put, then_get, then_put, txn, unchanged};

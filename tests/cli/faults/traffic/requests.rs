@@ -1,12 +1,12 @@
 //! Short constructors for requests.
 
 use bytes::Bytes;
-use quorate::core::sim::verify::history::Call;
 use quorate_proto::etcdserverpb::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},
     request_op::Request as Op,
 };
+use quorate_verify::history::Call;
 
 pub fn put(key: impl Into<Bytes>, value: Bytes) -> PutRequest {
     PutRequest { key: key.into(), value, ..Default::default() }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate::core::sim::verify::history::{Answer, Call, ObservedHash};
 use quorate_proto::etcdserverpb::CompactionRequest;
+use quorate_verify::history::{Answer, Call, ObservedHash};
 use rand::Rng;
 use tokio::time::timeout;
 

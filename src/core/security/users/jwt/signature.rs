@@ -10,7 +10,7 @@ use aws_lc_rs::{
     },
 };
 
-use crate::core::security::tls;
+use crate::security::tls;
 
 /// An algorithm for signing, with its counterpart for verifying.
 #[derive(Clone, Copy)]

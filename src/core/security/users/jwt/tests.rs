@@ -10,7 +10,7 @@ use std::{
 use aws_lc_rs::hmac;
 
 use super::*;
-use crate::core::{
+use crate::{
     clock,
     security::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX},
 };
@@ -18,7 +18,7 @@ use crate::core::{
 const FAR_MILLIS: u64 = 4_000_000_000_000;
 
 fn testdata(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("security/users/jwt/testdata").join(name)
 }
 
 fn config(method: &str, public: Option<&str>, private: Option<&str>) -> JwtConfig {
@@ -318,7 +318,7 @@ fn mangled_tokens_never_name_a_user() {
         let keys = load(method, None, Some(&format!("{key}.pem")));
         let good = keys.sign("alice", 7, FAR_MILLIS, clock::now()).unwrap();
         let alice = Author { user: "alice".into(), revision: 7 };
-        crate::mangle::never_panics_on_text(&[&good], |token| {
+        quorate_testing::mangle::never_panics_on_text(&[&good], |token| {
             let author = keys.author_of(token, clock::now());
             assert!(author.is_none_or(|author| author == alice), "{token}");
         });

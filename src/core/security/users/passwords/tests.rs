@@ -12,8 +12,10 @@ use futures_util::{
 use rustix::time::{ClockId, clock_gettime};
 
 use super::*;
-use crate::core::clock::{self, SimulatedClock};
+use crate::clock;
+use quorate_testing::SimulatedClock;
 
+const SLOTS: usize = 4;
 const HERE: Source = Source::V4(1);
 const ELSEWHERE: Source = Source::V4(2);
 
@@ -34,7 +36,7 @@ impl Passwords {
 #[tokio::test]
 async fn only_the_correct_password_is_accepted() {
     let passwords = Passwords::new(4);
-    let hash = passwords.hash(&Clock::System, "secret").await.unwrap();
+    let hash = passwords.hash("secret").await.unwrap();
     let check = async |password: &str| passwords.check(&Clock::System, HERE, "u", password, Some(&hash)).await.unwrap();
     assert!(check("secret").await);
     assert!(check("secret").await, "by its digest");
@@ -42,9 +44,9 @@ async fn only_the_correct_password_is_accepted() {
     assert!(!check("").await);
     assert_eq!(passwords.check(&Clock::System, HERE, "unknown", "secret", None).await, Ok(false));
     assert_eq!(passwords.check(&Clock::System, HERE, "empty", "", Some(&[])).await, Ok(false));
-    assert_eq!(passwords.hash(&Clock::System, &"x".repeat(73)).await, Err(PasswordError::TooLong));
+    assert_eq!(passwords.hash(&"x".repeat(73)).await, Err(PasswordError::TooLong));
     let (longest, longer) = ("x".repeat(72), "x".repeat(100_000));
-    let hash = passwords.hash(&Clock::System, &longest).await.unwrap();
+    let hash = passwords.hash(&longest).await.unwrap();
     assert_eq!(passwords.check(&Clock::System, HERE, "u", &longer, Some(&hash)).await, Ok(true), "as in etcd");
     assert_eq!(LoginPassword::new(longer).0.capacity(), PASSWORD_BYTES_MAX);
 }
@@ -52,7 +54,7 @@ async fn only_the_correct_password_is_accepted() {
 /// Compares CPU time, which other processes do not change.
 #[test]
 fn missing_hash_costs_as_much_as_a_comparison() {
-    let hashing = Hashing::Bcrypt { cost: 8 };
+    let hashing = Bcrypt { cost: 8 };
     let hash = hashing.hash("secret").unwrap();
     let of_cost_99 = String::from_utf8(hash.clone()).unwrap().replace("$08$", "$99$");
     let cpu_time = || {
@@ -74,7 +76,25 @@ fn missing_hash_costs_as_much_as_a_comparison() {
     }
 }
 
-/// Passwords in simulated time. A hash takes a millisecond.
+/// Counts the hashes. Each takes a millisecond of the clock, and is the password itself.
+struct Counting(Clock, Arc<AtomicU64>);
+
+impl Hashing for Counting {
+    fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError> {
+        Ok(password.into())
+    }
+
+    fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool {
+        hash == Some(password)
+    }
+
+    fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        Box::pin(self.0.sleep(Duration::from_millis(1)).map(|()| work()).map(Ok))
+    }
+}
+
+/// Passwords in simulated time.
 struct Fixture {
     passwords: Passwords,
     simulated: Arc<SimulatedClock>,
@@ -87,19 +107,13 @@ impl Fixture {
     fn new() -> Self {
         let (began, hashes) = (clock::now(), Arc::<AtomicU64>::default());
         let simulated = Arc::new(SimulatedClock::new(began, 0));
-        // A random number is drawn for the duration of each hash.
-        let count = Arc::clone(&hashes);
-        let numbers = move || {
-            count.fetch_add(1, Ordering::Relaxed);
-            1
-        };
-        let passwords = Passwords::simulated(Arc::new(Simulated::new(Box::new(numbers))));
-        Self { passwords, clock: Clock::Simulated(Arc::clone(&simulated)), simulated, began, hashes }
+        let clock = Clock::Custom(simulated.clone());
+        let passwords = Passwords::with(Arc::new(Counting(clock.clone(), Arc::clone(&hashes))), SLOTS);
+        Self { passwords, simulated, clock, began, hashes }
     }
 
     async fn log_in(&self, source: Source, name: &str, password: &str, right: &str) -> Result<bool, PasswordError> {
-        let hash = format!("$simulated$salt${right}");
-        self.passwords.check(&self.clock, source, name, password, Some(hash.as_bytes())).await
+        self.passwords.check(&self.clock, source, name, password, Some(right.as_bytes())).await
     }
 
     /// Advances the time until `work` is done. Returns its result and the milliseconds.
@@ -137,7 +151,7 @@ fn equal_logins_share_their_hashes() {
     let fixture = Fixture::new();
     let logins = join_all((0..100).map(|_| fixture.log_in(HERE, "u", "secret", "secret")));
     assert_eq!(fixture.run(logins).0, vec![Ok(true); 100]);
-    assert!(fixture.hashes() <= 2 * SIMULATED_SLOTS as u64);
+    assert!(fixture.hashes() <= 2 * SLOTS as u64);
 }
 
 /// Regression: all but 33 of them were refused.

@@ -4,14 +4,14 @@ use std::{collections::VecDeque, time::Instant};
 
 use bytes::Bytes;
 
-use crate::core::raft::{MembershipChange, ProposeError};
+use quorate_raft::{MembershipChange, ProposeError};
 
 /// Largest number of queued changes.
 const CHANGES_MAX: usize = 64;
 
 /// A proposed membership change.
 #[derive(Debug)]
-pub(in crate::core::server) struct ProposedChange {
+pub(crate) struct ProposedChange {
     /// The proposal id, under which the request waits for the outcome.
     pub id: u64,
     pub change: MembershipChange,

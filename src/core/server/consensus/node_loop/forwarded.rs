@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Instant};
 
 use bytes::Bytes;
 
-use crate::core::server::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::server::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
 /// See the module.
 #[derive(Default)]

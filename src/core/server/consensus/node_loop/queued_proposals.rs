@@ -4,7 +4,7 @@ use std::{collections::VecDeque, time::Instant};
 
 use bytes::Bytes;
 
-use crate::core::server::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::server::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
 /// Bytes of proposals in one batch for the node.
 const OFFER_BYTES_MAX: usize = 1024 * 1024;

@@ -12,10 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::core::{
-    raft::ReadReady,
-    server::consensus::{mailbox::ReadWaiter, node_handle::ReadError},
-};
+use crate::server::consensus::{mailbox::ReadWaiter, node_handle::ReadError};
+use quorate_raft::ReadReady;
 
 /// Rounds in progress at a time.
 const ROUNDS_MAX: usize = 2;

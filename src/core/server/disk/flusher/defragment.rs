@@ -3,10 +3,8 @@
 use std::{sync::Arc, time::Instant};
 
 use super::{DefragmentReply, Flusher};
-use crate::core::{
-    server::{DefragmentError, Defragmentation},
-    storage::backend::{Durable, Result},
-};
+use crate::server::{DefragmentError, Defragmentation};
+use quorate_storage::backend::{Durable, Result};
 
 /// The flusher's state of defragmentations.
 #[derive(Default)]

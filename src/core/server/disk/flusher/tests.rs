@@ -10,18 +10,18 @@ use std::{
 use quorate_proto::etcdserverpb::{CompactionRequest, LeaseGrantRequest, PutRequest};
 
 use super::*;
-use crate::core::{
-    raft::{Committed, EntryKind},
+use crate::{
     server::{CompactHashes, StoreHistory},
-    state::{
-        apply::{Command, Proposal, Reads, SharedState},
-        mvcc::{MvccStore, View, hash_state},
-    },
-    storage::{
-        backend::{BackendError, Batch, Durable, DurableRead, Lmdb, Table},
-        data_dir::DataDir,
-    },
     watch::History,
+};
+use quorate_raft::{Committed, EntryKind};
+use quorate_state::{
+    apply::{Command, Proposal, Reads, SharedState},
+    mvcc::{MvccStore, View, hash_state},
+};
+use quorate_storage::{
+    backend::{BackendError, Batch, Durable, DurableRead, Lmdb, Table},
+    data_dir::DataDir,
 };
 
 type Hook = Mutex<Option<Box<dyn FnOnce() + Send>>>;
@@ -179,7 +179,7 @@ impl World {
 
 fn keys(backend: &Arc<Backend>) -> Vec<String> {
     let store = MvccStore::open(Arc::clone(backend)).unwrap();
-    let options = crate::core::state::mvcc::RangeOptions::all(crate::core::key_range::KeyRange::From(bytes::Bytes::new()));
+    let options = quorate_state::mvcc::RangeOptions::all(quorate_state::key_range::KeyRange::From(bytes::Bytes::new()));
     let mut found = Vec::new();
     let (view, _) = store.view_at(0).unwrap();
     // This store only knows the revision on disk. The overlay has higher ones.
@@ -355,7 +355,7 @@ fn read_at_a_revision_compacted_meanwhile_is_refused() {
         world.apply([compact(4, 3)]);
         view.newest(&"k".into())
     });
-    assert_eq!(read.unwrap().unwrap_err(), crate::core::state::mvcc::RevisionRefusal::Compacted);
+    assert_eq!(read.unwrap().unwrap_err(), quorate_state::mvcc::RevisionRefusal::Compacted);
 }
 
 /// The index of long keys is in memory and changes while a view is read.
@@ -367,7 +367,7 @@ fn errors_of_an_overtaken_read_are_ignored() {
     let read = world.state.store.read_at(0, |view| {
         if view.upper().main == 2 {
             world.apply([put(2, &long), compact(3, 3)]);
-            return Err(BackendError::Missing(crate::core::state::mvcc::Revision::new(2, 0)));
+            return Err(BackendError::Missing(quorate_state::mvcc::Revision::new(2, 0)));
         }
         view.newest(&long.clone().into())
     });
@@ -388,10 +388,10 @@ fn pinned_long_key_index_keeps_swept_versions() {
     let (pin, long_index) = (state.long.pin(), Arc::clone(&state.long));
     let view = View::new(state, 3);
     view.disk().unwrap();
-    let hash = crate::core::state::mvcc::hash_view(&view, 2).unwrap();
+    let hash = quorate_state::mvcc::hash_view(&view, 2).unwrap();
     world.apply([put(4, &long), compact(5, 4)]);
     while flusher.flush(&mut on_disk).unwrap() {}
-    assert_eq!(crate::core::state::mvcc::hash_view(&view, 2).unwrap(), hash);
+    assert_eq!(quorate_state::mvcc::hash_view(&view, 2).unwrap(), hash);
     assert_eq!(long_index.versions().len(), 2);
     drop((view, pin));
     world.apply([put(6, &long), compact(7, 5)]);

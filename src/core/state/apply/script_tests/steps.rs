@@ -16,7 +16,7 @@ use quorate_proto::{
     mvccpb::KeyValue,
 };
 
-use crate::core::revision::Revision;
+use quorate_storage::revision::Revision;
 
 /// Parses the words after `step`.
 pub fn step(words: &[String]) -> Step {

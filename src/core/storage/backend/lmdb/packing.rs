@@ -10,7 +10,7 @@
 //! cost is proportional to the number of deleted records.
 
 use super::{DurableRead, Lmdb, LmdbBatch, LmdbRead, Result, Table, fault, pages, rows::CHECKSUM_BYTES};
-use crate::core::storage::disk_space::DiskSpace;
+use crate::disk_space::DiskSpace;
 
 const DELETED_PART: usize = 10;
 const SAVED_PART: usize = 6;
@@ -110,7 +110,7 @@ fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::storage::backend::{Durable, MemoryStore};
+    use crate::{backend::Durable, memory_store::MemoryStore};
 
     #[test]
     fn packing_keeps_all_rows_beside_writes_and_restarts() {

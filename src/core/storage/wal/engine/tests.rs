@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use bytes::Bytes;
 
 use super::*;
-use crate::core::raft::LogKind;
+use quorate_raft::LogKind;
 
 const SMALL: FileSizes = FileSizes { file_bytes: 64 << 10, purge_above_bytes: 128 << 10 };
 

@@ -1,0 +1,50 @@
+//! The server of Quorate, and the offline work on its files.
+//!
+//! # Public interface
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`config`] | the settings of a server |
+//! | [`startup`] | runs a server with these settings; finds a cluster by DNS or a discovery service |
+//! | [`offline`] | backups, recovery and defragmentation while no server runs |
+//! | [`security`] | TLS for clients and proxies, and the settings for users |
+//! | [`clock`], [`limits`], [`message_json`] | the time, the limits and versions, messages as JSON |
+//! | [`parts`] | the inner parts of a member, only for the simulator and the disk tests |
+//!
+//! # Layers
+//!
+//! Each layer uses only the layers below it; `src/tidy.rs` checks this.
+//!
+//! ```text
+//! startup     from the configuration to a running member: data directory, joining, ports
+//! offline     work on data directories while no server runs: recovery, restore, import, export
+//! api         gRPC services, JSON gateway, checks of requests, error texts
+//! listener    the client port: connections, their limits, HTTP endpoints
+//! server      the running member: threads, queues, leases, snapshots, metrics
+//! peer        links between members, snapshot transfer
+//! security    TLS, users, tokens, audit log
+//! watch       which watcher gets which revision
+//! ```
+//!
+//! Three crates lie below these: [`quorate_state`] is the replicated state machine,
+//! [`quorate_storage`] has the files, and [`quorate_raft`] is consensus. `ARCHITECTURE.md` follows a
+//! request through all layers.
+
+#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "tests wait with deadlines"))]
+
+pub mod clock;
+pub mod config;
+pub mod limits;
+pub mod message_json;
+pub mod offline;
+pub mod parts;
+pub mod security;
+pub mod startup;
+
+mod api;
+mod background;
+mod host_names;
+mod listener;
+mod peer;
+mod server;
+mod watch;

@@ -1,0 +1,38 @@
+//! The inner parts of a member, for the simulator and the disk tests.
+//!
+//! They connect these parts to their own clock, network and disk. Commands use none of them.
+
+pub use crate::{
+    api::{
+        auth::AuthService,
+        cluster::ClusterService,
+        grpc::{
+            credentials::RequestCredentials,
+            error::{ApiError, PREFIX_QUOTA_EXCEEDED},
+            header::{HeaderFacts, at as header_at},
+            raw_codec::RawMessage,
+        },
+        kv::{compact, delete_range, put, range::range, txn},
+        lease::LeaseService,
+        watch::{message::WatchMessage, spec},
+    },
+    offline::recovery::force_new_cluster,
+    peer::{Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender, Transport, message_type},
+    security::users::{
+        Authenticator, RandomNumbers,
+        passwords::{Hashing, PasswordError, Passwords},
+    },
+    server::{
+        ApplyTask, Assembly, BackendFiles, BackendSnapshotSource, Defragmentation, Flushing, Identity, NewStateFile, OnDisk,
+        Parts, Progress, RequestLimits, ServerHandle, StoreHistory, SweepProgress, Wake,
+        consensus::{
+            node_handle::NodeStatus,
+            node_loop::{GroupWriter, LoopOptions, Persisted, StartWriter, Turn},
+        },
+        first_proposal_id,
+        metrics::Metrics,
+        peers_of, publish, run_background_jobs,
+        watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
+    },
+    startup::{OpenedMember, open_member, replace_state_and_log},
+};

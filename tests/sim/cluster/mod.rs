@@ -1,0 +1,394 @@
+//! Event loop of a simulated cluster.
+//!
+//! Each event is one step of a member, the arrival of a message, or an action of a client, an
+//! operator or the fault injector. The queue is ordered by simulated time. Delays are random, so
+//! steps that run in parallel on real threads can occur here in any order.
+//!
+//! | module | events |
+//! |---|---|
+//! | `steps` | steps of members: consensus, log syncs, applying, watches, flushes, timers |
+//! | `links` | messages, snapshots and leader requests between members |
+//! | `machines` | which machine runs which member, and removed members |
+//! | `clients`, `watchers`, `users` | requests and watches of clients |
+//! | `operator` | membership changes |
+//! | `nemesis`, `leader_isolation`, `lost_quorum` | faults |
+//! | `ending` | repair of all faults, and the final checks |
+
+mod clients;
+mod ending;
+mod leader_isolation;
+mod links;
+mod lost_quorum;
+mod machines;
+mod nemesis;
+mod operator;
+mod quotas;
+mod repairs;
+mod steps;
+mod users;
+mod watchers;
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use self::{
+    clients::Calls,
+    links::Transfer,
+    operator::{Acknowledged, ChangeCall, Operator, OperatorEvent},
+    users::admit_users,
+    watchers::Watcher,
+};
+use super::{
+    applied_log::AppliedLog,
+    member::{Member, MemberOptions, Process, UsersOptions},
+    network::{Nanos, Network},
+    plan::{MILLIS, Options, Plan, SECONDS},
+    planted::Bug,
+    random::Random,
+    recorder::Recorder,
+    trace::Trace,
+    workload::Client,
+};
+use quorate_core::{clock, parts::Metrics};
+use quorate_verify::{history::History, users::UsersHistory};
+
+/// Limit of events in a run. Above it the run is stopped and reported, since it does not terminate.
+const EVENTS_MAX: u64 = 20_000_000;
+
+/// How often a request in the backlog of a client port checks whether the port is open.
+const BACKLOG_RETRY: Nanos = 5 * MILLIS;
+
+/// Separates the random numbers of operators from all others.
+const OPERATORS_SEED: u64 = 0x6f70_6572_6174_6f72;
+
+/// Separates the random numbers of users and administrators from all others.
+const USERS_SEED: u64 = 0x7573_6572_7300_0000;
+/// 30 years: longer than any run.
+const TOKEN_TTL_SECS: u64 = 1_000_000_000;
+
+/// The kinds of steps that a member takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Raft,
+    Sync,
+    Apply,
+    Watch,
+    Hash,
+    Tasks,
+    Flush,
+    Timer,
+}
+
+const STEP_KINDS: usize = 8;
+
+enum Event {
+    /// A step of the process with this incarnation.
+    Step {
+        member: usize,
+        incarnation: u64,
+        step: Step,
+    },
+    Link(links::LinkEvent),
+    Client(clients::ClientEvent),
+    Watcher {
+        watcher: usize,
+        event: watchers::WatcherEvent,
+    },
+    Fault(nemesis::FaultEvent),
+    Operator(OperatorEvent),
+    LostQuorum(lost_quorum::LostQuorumEvent),
+    Ending(ending::EndingEvent),
+}
+
+/// The cluster, its clients and the event queue.
+pub struct Cluster {
+    pub(super) now: Nanos,
+    sequence: u64,
+    queue: BTreeMap<(Nanos, u64), Event>,
+    pub(super) plan: Plan,
+    options: Options,
+    member_options: MemberOptions,
+    members: Vec<Member>,
+    /// When each kind of step is scheduled, by member.
+    scheduled: Vec<[Option<Nanos>; STEP_KINDS]>,
+    /// Factor by which syncs are slower, by member.
+    disk_slowdown: Vec<u64>,
+    /// Members that were told to stop.
+    stopping: Vec<bool>,
+    /// Members with an injected fault that stops them. Others must not stop.
+    expects_failure: Vec<bool>,
+    network: Network,
+    last_arrival: BTreeMap<(usize, usize), Nanos>,
+    transfers: BTreeMap<u64, Transfer>,
+    next_transfer: u64,
+    replies: links::Replies,
+    clients: Vec<Client>,
+    calls: Calls,
+    watchers: Vec<Watcher>,
+    /// Position of the member that issued each token.
+    token_issuers: BTreeMap<String, usize>,
+    /// Indexed by member.
+    token_tracking: Vec<users::TokenTracking>,
+    operators: Vec<Operator>,
+    /// All requests of operators, by number.
+    changes: BTreeMap<u64, ChangeCall>,
+    next_change: u64,
+    /// Membership changes that were confirmed to an operator.
+    acknowledged: Vec<Acknowledged>,
+    /// Until this time a change may still take effect although its operator timed out.
+    unsettled_until: Nanos,
+    /// The scenario will lose the quorum, and has not yet done so.
+    quorum_loss_pending: bool,
+    random: Random,
+    fault_random: Random,
+    faults: VecDeque<(Nanos, String)>,
+    fault_count: usize,
+    phase: Phase,
+    metrics: Arc<Metrics>,
+    pub(super) recorder: Recorder,
+    pub(super) history: History,
+    pub(super) trace: Trace,
+    pub(super) findings: Vec<String>,
+    /// When clients stopped sending requests.
+    quiet_since: Option<Nanos>,
+    finished: bool,
+}
+
+/// Phase of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    /// Faults happen.
+    Faults,
+    /// All faults are repaired. Clients continue, and their requests must succeed.
+    Healed,
+    /// Clients have stopped. Leases expire.
+    Quiet,
+}
+
+/// What happened in a run: input of the checkers and of the report.
+pub struct RunRecord {
+    pub now: Nanos,
+    pub history: History,
+    pub trace: Trace,
+    pub findings: Vec<String>,
+    pub faults: VecDeque<(Nanos, String)>,
+    pub elections: u64,
+    pub installs: u64,
+    pub starts: u64,
+    pub plan: Plan,
+    pub quiet_since: Option<Nanos>,
+}
+
+impl Cluster {
+    /// Starts all members and schedules the first events.
+    pub fn new(options: &Options, metrics: Arc<Metrics>, bug: Option<Bug>) -> Self {
+        let mut random = Random::new(options.seed);
+        let plan = Plan::draw(options, &mut random.fork());
+        let member_options = member_options(&plan, options.seed, bug);
+        let mut network = Network::new(plan.network_delay.clone());
+        network.doubled_permille = plan.doubled_permille;
+        let mut clients: Vec<Client> = (0..plan.clients as u32).map(|id| Client::new(id, &plan, &mut random)).collect();
+        let watchers = (0..plan.watchers).map(|id| Watcher::new(id as u32, &mut random)).collect();
+        let members = set_up_machines(&plan, &member_options, &mut random);
+        let machines = members.len();
+        if plan.users > 0 {
+            let mut user_random = Random::new(options.seed ^ USERS_SEED);
+            admit_users(&mut clients, &plan, &mut user_random);
+        }
+        // A separate source keeps the run of a seed the same with and without operators.
+        let mut operator_random = Random::new(options.seed ^ OPERATORS_SEED);
+        let operators = (0..plan.operators).map(|_| Operator::new(operator_random.fork(), plan.members)).collect();
+        let mut cluster = Self {
+            now: 0,
+            sequence: 0,
+            queue: BTreeMap::new(),
+            options: options.clone(),
+            scheduled: vec![[None; STEP_KINDS]; machines],
+            disk_slowdown: vec![1; machines],
+            stopping: vec![false; machines],
+            expects_failure: vec![false; machines],
+            members,
+            member_options,
+            network,
+            last_arrival: BTreeMap::new(),
+            transfers: BTreeMap::new(),
+            next_transfer: 0,
+            replies: links::Replies::default(),
+            clients,
+            calls: Calls::default(),
+            watchers,
+            token_issuers: BTreeMap::new(),
+            token_tracking: std::iter::repeat_with(users::TokenTracking::default).take(machines).collect(),
+            operators,
+            changes: BTreeMap::new(),
+            next_change: 0,
+            acknowledged: Vec::new(),
+            unsettled_until: 0,
+            quorum_loss_pending: plan.loses_quorum,
+            fault_random: random.fork(),
+            random,
+            faults: VecDeque::new(),
+            fault_count: 0,
+            phase: Phase::Faults,
+            metrics,
+            recorder: Recorder::new((plan.users > 0).then(AppliedLog::default)),
+            history: History { users: (plan.users > 0).then(UsersHistory::default), ..History::default() },
+            trace: Trace::new(options.trace),
+            findings: Vec::new(),
+            quiet_since: None,
+            finished: false,
+            plan,
+        };
+        cluster.begin();
+        cluster
+    }
+
+    /// Starts the members and schedules the first event of each client, operator and fault.
+    fn begin(&mut self) {
+        for member in 0..self.members.len() {
+            self.start(member);
+        }
+        for client in 0..self.clients.len() {
+            self.schedule_client(client);
+        }
+        for watcher in 0..self.watchers.len() {
+            self.schedule_after(50 * MILLIS, Event::Watcher { watcher, event: watchers::WatcherEvent::Connect });
+        }
+        for operator in 0..self.operators.len() {
+            self.schedule_operator(operator);
+        }
+        self.schedule_quorum_loss();
+        self.schedule_next_fault();
+        if self.plan.isolates_new_leaders {
+            self.check_leader(None);
+        }
+        self.schedule_ending();
+        if !self.operators.is_empty() || self.plan.loses_quorum {
+            self.notify_removed_members();
+        }
+    }
+
+    /// Runs until the end.
+    pub fn run(mut self) -> RunRecord {
+        while !self.finished
+            && let Some(((now, _), event)) = self.queue.pop_first()
+        {
+            self.now = now;
+            self.handle(event);
+            if self.trace.events() > EVENTS_MAX {
+                self.finding(format!("after {EVENTS_MAX} events the run does not end"));
+                break;
+            }
+            // Later findings mostly follow from the first ones.
+            if self.findings.len() + self.recorder.findings.len() > 10 {
+                break;
+            }
+        }
+        self.recorder.check_logs(&self.members);
+        self.findings.append(&mut self.recorder.findings);
+        let starts = self.members.iter().map(|member| member.incarnation).sum();
+        self.export_user_history();
+        self.history.operations = self.calls.into_operations();
+        self.history.ledger = std::mem::take(&mut self.recorder.ledger);
+        for operation in &self.history.operations {
+            let outcome = crc32c::crc32c(format!("{:?}", operation.outcome).as_bytes());
+            self.trace.fold(u64::from(outcome));
+        }
+        RunRecord {
+            now: self.now,
+            history: self.history,
+            trace: self.trace,
+            findings: self.findings,
+            faults: self.faults,
+            elections: self.recorder.elections,
+            installs: self.recorder.installs,
+            starts,
+            plan: self.plan,
+            quiet_since: self.quiet_since,
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Step { member, incarnation, step } => self.run_step(member, incarnation, step),
+            Event::Link(event) => self.link_event(event),
+            Event::Client(event) => self.client_event(event),
+            Event::Watcher { watcher, event } => self.watcher_event(watcher, event),
+            Event::Fault(event) => self.fault_event(event),
+            Event::Operator(event) => self.operator_event(event),
+            Event::LostQuorum(event) => self.lost_quorum_event(event),
+            Event::Ending(event) => self.ending_event(event),
+        }
+    }
+
+    /// Adds an event to the queue, `delay` from now.
+    fn schedule_after(&mut self, delay: Nanos, event: Event) {
+        self.schedule_at(self.now + delay, event);
+    }
+
+    fn schedule_at(&mut self, when: Nanos, event: Event) {
+        self.sequence += 1;
+        self.queue.insert((when.max(self.now), self.sequence), event);
+    }
+
+    fn finding(&mut self, text: String) {
+        self.trace.log(self.now, || format!("FINDING {text}"));
+        self.findings.push(format!("at {:.6} s: {text}", self.now as f64 / SECONDS as f64));
+    }
+
+    /// Returns whether a request reaches the member now. If its client port is still closed, the
+    /// request waits in the backlog: `event` is scheduled again.
+    fn reaches_client_port(&mut self, member: usize, event: Event) -> bool {
+        let serves = self.members[member].process.as_ref().is_none_or(Process::serves_clients);
+        if !serves {
+            self.schedule_after(BACKLOG_RETRY, event);
+        }
+        serves
+    }
+
+    /// Returns the event if the member can handle it now. If the member is paused, schedules the event
+    /// for the end of the pause.
+    fn defer_if_paused(&mut self, member: usize, event: Event) -> Option<Event> {
+        let until = self.members[member].paused_until;
+        if until <= self.now {
+            return Some(event);
+        }
+        let delay = until - self.now + self.random.within(0..100_000);
+        self.schedule_after(delay, event);
+        None
+    }
+}
+
+fn member_options(plan: &Plan, seed: u64, bug: Option<Bug>) -> MemberOptions {
+    MemberOptions {
+        ids: (1..=plan.members as u64).collect(),
+        catch_up_entries: plan.catch_up_entries,
+        pre_vote: plan.pre_vote,
+        window_bytes_max: plan.window_bytes_max,
+        cut_entries_min: plan.cut_entries_min,
+        append_bytes_max: plan.append_bytes_max,
+        quota_bytes: -1,
+        strict_reconfig: plan.strict_reconfig,
+        learners_max: plan.learners_max,
+        users: (plan.users > 0).then(|| UsersOptions {
+            token_ttl: Duration::from_secs(plan.token_ttl_secs.unwrap_or(TOKEN_TTL_SECS)),
+            seed: seed ^ USERS_SEED,
+        }),
+        bug,
+        origin: clock::now() + Duration::from_secs(1),
+    }
+}
+
+/// Sets up the initial members, whose clocks drift, and the spare machines.
+fn set_up_machines(plan: &Plan, options: &MemberOptions, random: &mut Random) -> Vec<Member> {
+    let drift = plan.drift_ppm_max;
+    let initial = options.ids.iter().map(|&id| {
+        let mut member = Member::new(id, options);
+        member.time.drift_ppm = random.within(0..(2 * drift + 1).cast_unsigned()).cast_signed() - drift;
+        member
+    });
+    initial.chain((0..plan.spare_machines).map(|_| Member::spare())).collect()
+}

@@ -1,0 +1,62 @@
+//! Deterministic simulator: runs a whole cluster on one thread, with all randomness from one seed.
+//!
+//! ```text
+//! seed -> plan -> cluster: members, clients, operators, faults -> history -> checkers -> findings
+//! ```
+//!
+//! Members are the same objects that a server runs on threads ([`quorate_core::server::Assembly`]).
+//! Client requests go through the services of the client port. Time, network, disks and the order
+//! of steps are simulated. The same seed therefore repeats a run exactly.
+//!
+//! A run has three phases:
+//!
+//! 1. Clients send requests while faults happen ([`faults`]).
+//! 2. All faults are repaired. From then on each request must succeed.
+//! 3. Clients stop. Leases must expire and all members must reach the same state.
+//!
+//! Afterwards the checkers in [`self::verify`] compare what clients saw with reference models.
+//!
+//! | module | content |
+//! |---|---|
+//! | `plan`, `scenario` | parameters of a run: drawn from the seed, or set for a known kind of bug |
+//! | `cluster` | event queue, members, clients, faults |
+//! | `member`, `disk`, `network` | one member and its simulated environment |
+//! | `workload`, `session`, `administrator` | what clients request |
+//! | `recorder`, `configurations` | checks on members during a run |
+//! | `planted` | deliberate bugs, which the simulator must find |
+//! | `report` | runs a seed, and reduces a run with findings to a smaller one |
+//!
+//! Not simulated: HTTP/2, real files (`tests/disk` covers them), and threads that run in parallel
+//! within a step.
+
+mod administrator;
+mod applied_log;
+mod backup;
+mod calls;
+mod changes;
+mod clock;
+mod cluster;
+mod configurations;
+mod disk;
+pub mod faults;
+mod member;
+mod network;
+mod passwords;
+mod plan;
+mod planted;
+mod pool;
+mod random;
+mod recorder;
+mod report;
+mod scenario;
+mod session;
+mod trace;
+mod transport;
+mod workload;
+
+pub use plan::Options;
+pub use report::{Report, Simulator};
+pub use scenario::Scenario;
+
+#[cfg(test)]
+mod tests;

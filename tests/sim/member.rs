@@ -1,0 +1,562 @@
+//! A simulated member: the parts that a server runs on threads, called step by step.
+
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::{
+    calls::Services,
+    changes::{Change, ChangeOutcome},
+    disk::{Disk, DiskFiles, WriteQueue},
+    network::Nanos,
+    planted::{self, ApplyBugs, Bug, RequestBugs},
+    pool::Pool,
+    random::Random,
+    transport::SimulatedTransport,
+};
+use quorate_core::{
+    clock::Clock,
+    parts::{
+        Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService, LoopOptions, Metrics, OnDisk,
+        Parts, RequestLimits, ServerHandle, Transport, Turn, Wake, first_proposal_id, peers_of, publish, run_background_jobs,
+    },
+};
+use quorate_raft::{LogStore, NodeOptions, bootstrap};
+use quorate_state::{
+    apply::{Applier, Command, SharedState},
+    membership,
+};
+use quorate_storage::backend::{Backend, BackendError};
+use quorate_testing::SimulatedClock;
+use quorate_verify::history::{Call, Outcome};
+
+pub const TICK: Duration = Duration::from_millis(100);
+/// Ticks without a leader before an election.
+const ELECTION_TICKS: usize = 10;
+/// Shortest election timeout.
+pub const ELECTION: Duration = Duration::from_millis(1000);
+/// Default request timeout of a server.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
+/// Id of the simulated cluster.
+const CLUSTER: u64 = 0xc1;
+
+/// Options that all members of a run share.
+#[derive(Clone)]
+pub struct MemberOptions {
+    pub ids: Vec<u64>,
+    pub catch_up_entries: u64,
+    pub pre_vote: bool,
+    pub window_bytes_max: usize,
+    pub cut_entries_min: u64,
+    pub append_bytes_max: u64,
+    pub quota_bytes: i64,
+    pub strict_reconfig: bool,
+    pub learners_max: u64,
+    pub users: Option<UsersOptions>,
+    pub bug: Option<Bug>,
+    /// Time 0 of the run on the host's clock.
+    pub origin: Instant,
+}
+
+/// Options for runs with authentication.
+#[derive(Clone, Copy)]
+pub struct UsersOptions {
+    pub token_ttl: Duration,
+    /// Seed of tokens and password salts.
+    pub seed: u64,
+}
+
+/// Completed client requests, by number.
+pub type Done = Rc<RefCell<Vec<(usize, Outcome)>>>;
+
+/// Completed requests of operators, by number.
+pub type ChangesDone = Rc<RefCell<Vec<(u64, ChangeOutcome)>>>;
+
+/// The running process of a member.
+pub struct Process {
+    pub assembly: Assembly,
+    pub writes: Arc<WriteQueue>,
+    pub transport: Arc<SimulatedTransport>,
+    pub pool: Pool,
+    pub lease: LeaseService,
+    pub done: Done,
+    pub cluster: ClusterService,
+    pub auth: AuthService,
+    pub changes_done: ChangesDone,
+    /// Whether the member has published its attributes and opened the client port.
+    serves_clients: Rc<Cell<bool>>,
+    removed: Arc<AtomicBool>,
+    clock: Arc<SimulatedClock>,
+    faults: mpsc::Receiver<String>,
+    on_disk: OnDisk,
+    flushing: Option<(Flushing, bool)>,
+    /// Newest revision that the recorder has checked.
+    pub revision_checked: i64,
+    /// Newest applied index that the recorder has checked.
+    pub applied_checked: u64,
+    /// Applied index at which the configuration was last checked, and the entry that led to it.
+    pub configuration_checked: (u64, u64),
+    bug: Option<Bug>,
+    apply_bugs: ApplyBugs,
+    request_bugs: Rc<RequestBugs>,
+}
+
+/// What a machine is used for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MachineState {
+    /// No member was set up on it, or its member was removed.
+    Spare,
+    Member,
+    /// The member's disk is lost, and the member with it.
+    Lost,
+    /// The disk is set aside: it counts as lost, and returns at the end of the run.
+    SetAside,
+}
+
+/// A machine and its member, running or not.
+pub struct Member {
+    /// Id of the member that was last set up here, or 0.
+    pub id: u64,
+    pub state: MachineState,
+    /// The members that it knew when it joined a running cluster. Empty for an initial member.
+    seeds: Vec<(u64, Vec<String>)>,
+    pub disk: Arc<Disk>,
+    pub process: Option<Process>,
+    /// Number of starts. Events for an earlier process carry a lower number and are ignored.
+    pub incarnation: u64,
+    /// The process is paused until this time.
+    pub paused_until: Nanos,
+    /// The machine is suspended until this time: its monotonic clock stops.
+    pub asleep_until: Nanos,
+    /// When it was last told to defragment.
+    pub defragmented: Option<Nanos>,
+    /// When it last installed a snapshot.
+    pub installed: Option<Nanos>,
+    pub time: MemberTime,
+}
+
+/// Deviation of a member's clocks from simulated time.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberTime {
+    /// Parts per million by which the monotonic clock runs fast.
+    pub drift_ppm: i64,
+    /// Nanoseconds for which the monotonic clock was stopped.
+    pub suspended: Nanos,
+    /// Milliseconds by which the wall clock is ahead.
+    pub wall_ahead_millis: i64,
+}
+
+impl MemberTime {
+    fn local(self, now: Nanos) -> Nanos {
+        let run = now.saturating_sub(self.suspended);
+        run.saturating_add_signed((i128::from(run) * i128::from(self.drift_ppm) / 1_000_000) as i64)
+    }
+
+    /// Converts a time of the member's monotonic clock to simulated time, rounded up.
+    fn true_time(self, local: Nanos) -> Nanos {
+        let run = (u128::from(local) * 1_000_000 / (1_000_000 + i128::from(self.drift_ppm)) as u128) as u64;
+        run + self.suspended + 1
+    }
+}
+
+/// Wall clock at the beginning of a run, in milliseconds since 1970.
+pub const WALL_ORIGIN_MILLIS: i64 = 1_700_000_000_000;
+
+/// Returns the peer URL of the machine at this position.
+pub fn peer_url(at: usize) -> String {
+    format!("http://m{}:2380", at + 1)
+}
+
+/// Returns the machine's peer URLs after update `number`. The first one identifies the machine and
+/// stays.
+pub fn updated_urls(at: usize, number: u64) -> Vec<String> {
+    vec![peer_url(at), format!("http://m{}:{}", at + 1, 3000 + number % 6000)]
+}
+
+/// Returns the position of the machine with this peer URL.
+pub fn position_of(url: &str) -> Option<usize> {
+    let number: usize = url.strip_prefix("http://m")?.strip_suffix(":2380")?.parse().ok()?;
+    number.checked_sub(1)
+}
+
+fn request_limits(options: &MemberOptions) -> RequestLimits {
+    RequestLimits {
+        request_bytes_max: 1 << 20,
+        txn_ops_max: 128,
+        // The simulation has no transport that counts unread bytes.
+        unread_bytes_max: usize::MAX,
+        quota_bytes: options.quota_bytes,
+        lease_ttl_secs_min: 2,
+        lease_checkpoints: true,
+        request_timeout: REQUEST_TIMEOUT,
+        election_timeout: ELECTION,
+        strict_reconfig: options.strict_reconfig,
+        learners_max: options.learners_max,
+    }
+}
+
+impl Member {
+    /// A machine without a member.
+    pub fn spare() -> Self {
+        let time = MemberTime { drift_ppm: 0, suspended: 0, wall_ahead_millis: 0 };
+        Self {
+            id: 0,
+            state: MachineState::Spare,
+            seeds: Vec::new(),
+            disk: Disk::new(),
+            process: None,
+            incarnation: 0,
+            paused_until: 0,
+            asleep_until: 0,
+            defragmented: None,
+            installed: None,
+            time,
+        }
+    }
+
+    /// Sets up a member that joins a running cluster. Its disk is empty; `seeds` are the members it
+    /// knows.
+    ///
+    /// # Panics
+    /// If a process runs on this machine.
+    pub fn join(&mut self, id: u64, seeds: Vec<(u64, Vec<String>)>) {
+        assert!(self.process.is_none(), "a machine runs one member");
+        (self.id, self.state, self.seeds) = (id, MachineState::Member, seeds);
+        self.disk = Disk::new();
+        (self.defragmented, self.installed) = (None, None);
+    }
+
+    /// Destroys the disk.
+    ///
+    /// # Panics
+    /// If a process runs on this machine.
+    pub fn lose_disk(&mut self) {
+        assert!(self.process.is_none(), "a process ends with its disk");
+        self.state = MachineState::Lost;
+        self.disk = Disk::new();
+    }
+
+    /// Sets up an initial member. Its log contains only the entries that create the cluster.
+    pub fn new(id: u64, options: &MemberOptions) -> Self {
+        let disk = Disk::new();
+        let members = options.ids.iter().map(|&id| {
+            let member = membership::Member {
+                id,
+                name: format!("m{id}"),
+                peer_urls: vec![peer_url(id as usize - 1)],
+                ..membership::Member::default()
+            };
+            (id, Bytes::from(member.encode()))
+        });
+        bootstrap(&*disk, members.collect()).expect("a new disk takes the first entries");
+        Self { id, state: MachineState::Member, disk, ..Self::spare() }
+    }
+
+    /// Starts the process.
+    ///
+    /// # Errors
+    /// The reason why it cannot start, as an operator would read it.
+    pub fn start(
+        &mut self,
+        options: &MemberOptions,
+        metrics: &Arc<Metrics>,
+        now: Nanos,
+        random: &mut Random,
+    ) -> Result<(), String> {
+        assert!(self.process.is_none(), "a member runs once");
+        assert_eq!(self.state, MachineState::Member, "only a member starts");
+        let (instant, unix_millis) = self.clocks(options, now);
+        let clock = Arc::new(SimulatedClock::new(instant, unix_millis));
+        let text = |error: &dyn std::fmt::Display| error.to_string();
+        if self.incarnation > 0 {
+            planted::damage_disk(options.bug, &self.disk);
+        }
+        let (state, applier) = self.open_state().map_err(|error| text(&error))?;
+        let writes = Arc::<WriteQueue>::default();
+        let transport = Arc::<SimulatedTransport>::default();
+        transport.set_peers(peers_of(&state.members.read(), self.id, &self.seeds));
+        let removed = Arc::<AtomicBool>::default();
+        let (fault, faults) = mpsc::channel();
+        let fault = Mutex::new(fault);
+        let revision_checked = state.store.current_revision();
+        let applied_checked = applier.applied().index;
+        let assembly = Assembly::new(Parts {
+            identity: Identity { cluster_id: CLUSTER, member_id: self.id },
+            options: self.loop_options(options, unix_millis, random),
+            limits: request_limits(options),
+            slow_apply: Duration::from_secs(3600),
+            compresses: true,
+            state,
+            applier,
+            log: Arc::clone(&self.disk) as Arc<dyn LogStore>,
+            start_writer: writes.start_writer(),
+            files: Arc::new(DiskFiles { disk: Arc::clone(&self.disk), bug: options.bug }),
+            transport: Arc::clone(&transport) as _,
+            metrics: Arc::clone(metrics),
+            clock: crate::clock::member_clock(&clock),
+            auth: self.authenticator(options, crate::clock::member_clock(&clock)),
+            seeds: self.seeds.clone(),
+            on_removed: {
+                let removed = Arc::clone(&removed);
+                Box::new(move || removed.store(true, Ordering::Relaxed))
+            },
+            // The simulator reads the first fault and stops the member.
+            on_fault: Arc::new(move |text| drop(fault.lock().send(text))),
+        })
+        .map_err(|error| text(&error))?;
+        let serves_clients = Rc::new(Cell::new(options.bug == Some(Bug::ServedTooEarly)));
+        let mut process = Process {
+            writes,
+            pool: self.spawn_jobs(&assembly.server, &serves_clients),
+            lease: LeaseService::new(assembly.server.clone(), Arc::clone(&transport) as _),
+            done: Done::default(),
+            cluster: ClusterService::new(assembly.server.clone(), Arc::clone(&transport) as _),
+            auth: AuthService::new(assembly.server.clone()),
+            changes_done: ChangesDone::default(),
+            serves_clients,
+            removed,
+            clock,
+            faults,
+            on_disk: assembly.flusher.on_disk().map_err(|error| text(&error))?,
+            flushing: None,
+            revision_checked,
+            applied_checked,
+            configuration_checked: (0, 0),
+            bug: options.bug,
+            apply_bugs: ApplyBugs::default(),
+            request_bugs: Rc::default(),
+            assembly,
+            transport,
+        };
+        process.assembly.raft.begin().map_err(|error| text(&error))?;
+        self.incarnation += 1;
+        self.process = Some(process);
+        Ok(())
+    }
+
+    /// Reads the state from the disk.
+    fn open_state(&self) -> Result<(SharedState, Applier), BackendError> {
+        let state = SharedState::load(Arc::new(Backend::open(self.disk.open_state())?))?;
+        Ok((state.clone(), Applier::open(state)?))
+    }
+
+    fn loop_options(&self, options: &MemberOptions, unix_millis: u64, random: &mut Random) -> LoopOptions {
+        LoopOptions {
+            node: NodeOptions {
+                id: self.id,
+                election_ticks: ELECTION_TICKS,
+                election_seed: random.number() | 1,
+                pre_vote: options.pre_vote,
+                start_nonce: first_proposal_id(self.id, unix_millis),
+                window_bytes_max: options.window_bytes_max,
+                cut_entries_min: options.cut_entries_min,
+                kept_bytes_max: u64::MAX,
+                append_bytes_max: options.append_bytes_max,
+            },
+            tick: TICK,
+            request_timeout: REQUEST_TIMEOUT,
+            catch_up_entries: options.catch_up_entries,
+            initial_election_tick_advance: true,
+        }
+    }
+
+    /// Starts the background jobs. One of them publishes the member's name and then sets
+    /// `serves_clients`.
+    fn spawn_jobs(&self, server: &ServerHandle, serves_clients: &Rc<Cell<bool>>) -> Pool {
+        let mut pool = Pool::new();
+        pool.spawn(run_background_jobs(server.clone()));
+        let (server, name, serves_clients) = (server.clone(), format!("m{:x}", self.id), Rc::clone(serves_clients));
+        pool.spawn(async move {
+            publish(&server, name, Vec::new()).await;
+            serves_clients.set(true);
+        });
+        pool
+    }
+
+    /// Creates the member's authenticator. Each incarnation draws its own random numbers.
+    fn authenticator(&self, options: &MemberOptions, clock: Clock) -> Arc<Authenticator> {
+        let Some(users) = options.users else { return Arc::default() };
+        let random = Mutex::new(Random::new(users.seed ^ (self.id << 32) ^ self.incarnation));
+        Arc::new(planted::authenticator(options.bug, users.token_ttl, clock, Box::new(move || random.lock().number())))
+    }
+
+    /// Kills the process. Of the writes not yet synced, at most the first few survive.
+    pub fn crash(&mut self, now: Nanos, random: &mut Random) {
+        let Some(process) = self.process.take() else { return };
+        // A restarted machine is awake.
+        self.time.suspended -= self.asleep_until.saturating_sub(now);
+        self.asleep_until = self.asleep_until.min(now);
+        process.writes.crash(&self.disk, random);
+    }
+
+    fn clocks(&self, options: &MemberOptions, now: Nanos) -> (Instant, u64) {
+        let local = self.time.local(now);
+        let wall = WALL_ORIGIN_MILLIS + (now / 1_000_000) as i64 + self.time.wall_ahead_millis;
+        (options.origin + Duration::from_nanos(local), wall.max(0).cast_unsigned())
+    }
+
+    /// Returns the member's monotonic clock in nanoseconds.
+    pub fn local(&self, now: Nanos) -> Nanos {
+        self.time.local(now)
+    }
+
+    /// Returns the member's monotonic clock.
+    pub fn instant(&self, options: &MemberOptions, now: Nanos) -> Instant {
+        self.clocks(options, now).0
+    }
+
+    /// Sets the clocks of the running process to the simulated time `now`.
+    pub fn set_clocks(&mut self, options: &MemberOptions, now: Nanos) {
+        let (instant, unix_millis) = self.clocks(options, now);
+        if let Some(process) = &self.process {
+            process.clock.set(instant, unix_millis);
+        }
+    }
+
+    /// Returns the simulated time of the next tick or timer.
+    pub fn next_timer(&self, options: &MemberOptions) -> Option<Nanos> {
+        let process = self.process.as_ref()?;
+        let tick = process.assembly.raft.next_tick();
+        let at = process.clock.next_wake().map_or(tick, |wake| wake.min(tick));
+        Some(self.time.true_time((at - options.origin).as_nanos() as u64))
+    }
+}
+
+/// Result of a step: the error is the fault for which the member stops.
+pub type StepResult = Result<(), String>;
+
+impl Process {
+    /// Runs a turn of consensus. Returns `false` when the member was told to stop and has stopped.
+    ///
+    /// # Errors
+    /// The fault for which the member stops.
+    pub fn raft(&mut self) -> Result<bool, String> {
+        let turn = self.assembly.raft.turn_now().map_err(|fault| fault.to_string())?;
+        planted::acknowledge_early(self.bug, self);
+        Ok(turn == Turn::Continue)
+    }
+
+    /// Applies a batch of entries or installs a received snapshot. Returns whether it installed
+    /// one.
+    ///
+    /// # Errors
+    /// The fault for which the member stops.
+    pub fn apply(&mut self) -> Result<bool, String> {
+        let installed = self.apply_bugs.step(self.bug, &mut self.assembly).map_err(|fault| fault.to_string())?;
+        if installed {
+            self.revision_checked = self.assembly.server.store().current_revision();
+            self.applied_checked = self.assembly.server.progress().index();
+        }
+        Ok(installed)
+    }
+
+    /// Runs the woken tasks.
+    pub fn run_tasks(&mut self) {
+        if self.bug == Some(Bug::TokensNotRenewed) {
+            self.assembly.server.auth().token_expiry.take_due();
+        }
+        self.pool.run();
+    }
+
+    /// Proposes a command whose outcome does not matter.
+    pub fn propose(&mut self, command: Command) {
+        let server = self.assembly.server.clone();
+        self.pool.spawn(async move { drop(server.propose(command).await) });
+    }
+
+    pub fn watch(&mut self) -> StepResult {
+        self.assembly.watch_loop.turn().map_err(|fault| fault.to_string())
+    }
+
+    pub fn hash(&mut self) -> StepResult {
+        self.assembly.hash_jobs.step().map(drop).map_err(|fault| fault.to_string())
+    }
+
+    /// Runs the next of the three phases of a flush: begin, commit, finish. Returns whether there
+    /// is more to flush.
+    pub fn flush(&mut self) -> Result<bool, String> {
+        let text = |error: BackendError| error.to_string();
+        let flusher = &self.assembly.flusher;
+        match self.flushing.take() {
+            None => {
+                for wake in flusher.woken.try_iter() {
+                    if let Wake::Defragment(done) = wake {
+                        flusher.begin_defragmenting(done);
+                    }
+                }
+                // Small steps, so that flushes, snapshots and crashes come between them.
+                const STEP_BYTES: usize = 4096;
+                if flusher.defragment_step(STEP_BYTES).map_err(text)? {
+                    flusher.signal.now();
+                }
+                planted::damage_history(self.bug, self.assembly.server.store()).map_err(text)?;
+                self.flushing = flusher.begin(&self.on_disk).map_err(text)?.map(|flushing| (flushing, false));
+            }
+            Some((flushing, false)) => {
+                flusher.commit(&flushing).map_err(text)?;
+                self.flushing = Some((flushing, true));
+            }
+            Some((flushing, true)) => {
+                let more = flusher.finish(flushing, &mut self.on_disk).map_err(text)?;
+                if more {
+                    flusher.signal.now();
+                }
+            }
+        }
+        Ok(self.flushing.is_some() || !flusher.woken.is_empty())
+    }
+
+    /// Returns whether a flush is in progress.
+    pub fn is_flushing(&self) -> bool {
+        self.flushing.is_some()
+    }
+
+    pub fn wants_flush(&self) -> bool {
+        self.flushing.is_some() || !self.assembly.flusher.woken.is_empty()
+    }
+
+    /// Returns whether the client port is open.
+    pub fn serves_clients(&self) -> bool {
+        self.serves_clients.get()
+    }
+
+    /// Returns a fault that a request has found. The member must stop.
+    pub fn fault(&self) -> Option<String> {
+        self.faults.try_recv().ok()
+    }
+
+    /// Returns `true` once after the member has learned that it was removed from the cluster.
+    pub fn found_removed(&self) -> bool {
+        self.removed.swap(false, Ordering::Relaxed)
+    }
+
+    /// Serves an operator's request. Its outcome is added to `changes_done` under `number`.
+    pub fn change(&mut self, number: u64, change: Change) {
+        let (server, cluster, done) = (self.assembly.server.clone(), self.cluster.clone(), Rc::clone(&self.changes_done));
+        self.pool.spawn(async move {
+            let changed = change.send(server, cluster).await;
+            done.borrow_mut().push((number, changed));
+        });
+    }
+
+    /// Serves a client's request with this token. Its outcome is added to `done` under `number`.
+    pub fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
+        let done = Rc::clone(&self.done);
+        let (server, lease, auth) = (self.assembly.server.clone(), self.lease.clone(), self.auth.clone());
+        let services = Services { server, lease, auth, bug: self.bug, request_bugs: Rc::clone(&self.request_bugs) };
+        self.pool.spawn(async move {
+            let outcome = services.answer(token, call).await;
+            done.borrow_mut().push((number, outcome));
+        });
+    }
+}

@@ -1,0 +1,53 @@
+//! Bugs that change, repeat or add messages between members.
+
+use quorate_proto::peer as wire;
+
+use super::{
+    super::member::{Member, Process},
+    Bug,
+};
+use quorate_core::parts::message_type;
+use quorate_raft::{LogStore, Role};
+
+/// Changes a message between members.
+pub fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {
+    match (bug, message.r#type) {
+        (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
+        (Some(Bug::CommittedOlderTerm), message_type::APPEND) => {
+            let is_stored = |member: &&Member, index: u64, term: u64| {
+                member.disk.entries(index, index + 1, u64::MAX).is_ok_and(|found| found[0].term == term)
+            };
+            let has_quorum =
+                |index, term| members.iter().filter(|member| is_stored(member, index, term)).count() * 2 > members.len();
+            let sent = message.entries.iter().map(|entry| (entry.index, entry.term));
+            let replicated = sent.chain([(message.index, message.log_term)]).filter(|&(index, term)| has_quorum(index, term));
+            message.commit = replicated.map(|(index, _)| index).max().unwrap_or(0).max(message.commit);
+        }
+        _ => {}
+    }
+}
+
+/// Returns whether the network delivers this message twice.
+pub fn repeats_message(bug: Option<Bug>, message: &wire::Message) -> bool {
+    bug == Some(Bug::ProposedTwice) && message.r#type == message_type::PROPOSE
+}
+
+/// Acknowledges the entries of the current leader that a follower has not synced yet.
+pub fn acknowledge_early(bug: Option<Bug>, process: &Process) {
+    if bug != Some(Bug::AcknowledgedBeforeSync) {
+        return;
+    }
+    let Some(last) = process.writes.last_entry() else { return };
+    let server = &process.assembly.server;
+    let status = server.node().status();
+    if status.role == Role::Follower && status.term == last.term {
+        process.transport.messages.lock().push(wire::Message {
+            r#type: message_type::APPEND_RESPONSE,
+            from: server.identity().member_id,
+            to: status.leader,
+            term: last.term,
+            index: last.index,
+            ..wire::Message::default()
+        });
+    }
+}

@@ -1,0 +1,173 @@
+//! Runs many seeds and scenarios through the simulator.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use super::{faults::Kind, *};
+use quorate_verify::history::Outcome;
+
+/// Returns `count` seeds from `first` on, or more: `QUORATE_SIM_FACTOR` multiplies the count.
+fn seeds(first: u64, count: u64) -> Range<u64> {
+    let factor: u64 = std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap());
+    first..first + factor * count
+}
+
+/// `QUORATE_SIM_SCENARIO=members` sets the scenario for [`random_runs_have_no_findings`].
+fn scenario() -> Option<Scenario> {
+    std::env::var("QUORATE_SIM_SCENARIO").ok().map(|name| name.parse().unwrap())
+}
+
+fn describe(report: &Report) -> String {
+    format!("{}\n{}", report.options.command(), report.findings.join("\n"))
+}
+
+/// Runs all seeds. Fails with the commands that repeat the runs with findings.
+fn assert_no_findings(seeds: Range<u64>, scenario: Option<Scenario>) {
+    let simulator = Simulator::default();
+    // Prints all events of the runs.
+    let trace = std::env::var_os("QUORATE_SIM_TRACE").is_some();
+    let (mut undecided, mut found, runs) = (0, Vec::new(), seeds.end - seeds.start);
+    for seed in seeds {
+        let report = simulator.run(&Options { scenario, trace, ..Options::seed(seed) });
+        print!("{}", report.trace.as_deref().unwrap_or_default());
+        if !report.findings.is_empty() {
+            println!("{}", describe(&report));
+            found.push(seed);
+            continue;
+        }
+        assert!(report.operations > 20 && report.revisions > 5, "seed {seed} does next to nothing");
+        undecided += u64::from(!report.undecided.is_empty());
+    }
+    assert!(found.is_empty(), "something is wrong in {} of {runs} runs: seeds {found:?}, as was printed", found.len());
+    assert!(undecided * 10 <= runs.max(10), "{undecided} of {runs} runs have keys without a second opinion");
+}
+
+// Several tests, so that they run in parallel.
+#[test]
+fn random_runs_have_no_findings() {
+    assert_no_findings(seeds(0, 12), scenario());
+}
+
+#[test]
+fn more_random_runs_have_no_findings() {
+    assert_no_findings(seeds(1_000, 12), None);
+}
+
+#[test]
+fn runs_with_many_leaders_have_no_findings() {
+    assert_no_findings(seeds(0, 10), Some(Scenario::ManyLeaders));
+}
+
+#[test]
+fn runs_with_users_have_no_findings() {
+    assert_no_findings(seeds(0, 5), Some(Scenario::Users));
+}
+
+/// Checks that the runs with users contain what their checkers need. Otherwise the checkers would
+/// prove nothing.
+#[test]
+fn runs_with_users_cover_every_auth_request() {
+    const RUNS_MIN: usize = 6;
+    let required_events = ["snapshot with users", "token of another member", "denied", "users changed"];
+    let simulator = Simulator::default();
+    let mut reports = Vec::new();
+    // What happens with a seed changes with each change of the members' code. A snapshot with users
+    // is the rarest.
+    for seed in 100..160 {
+        reports.push(simulator.run(&Options { scenario: Some(Scenario::Users), ..Options::seed(seed) }));
+        let occurs = |event: &str| reports.iter().any(|report| report.counts.get(event).is_some_and(|count| *count > 0));
+        if reports.len() >= RUNS_MIN && required_events.into_iter().all(occurs) {
+            break;
+        }
+    }
+    for event in required_events {
+        let count: u64 = reports.iter().filter_map(|report| report.counts.get(event)).sum();
+        assert!(count > 0, "no {event}");
+    }
+    let mut outcomes = BTreeMap::<String, [u32; 2]>::new();
+    for report in &reports {
+        assert!(report.findings.is_empty(), "{}", describe(report));
+        let users = report.history.users.as_ref().expect("there are users");
+        assert!(users.log_incomplete_since.is_none() && users.seen.len() >= 3, "seed {}", report.options.seed);
+        for operation in &report.history.operations {
+            let kind = format!("{:?}", operation.call).split(['(', ')', ' ']).take(2).collect::<Vec<_>>().join(" ");
+            let counts = outcomes.entry(kind).or_default();
+            match operation.outcome {
+                Outcome::Answered(_) => counts[0] += 1,
+                Outcome::Refused(_) => counts[1] += 1,
+                Outcome::Failed(_) | Outcome::Unknown(_) => {}
+            }
+        }
+    }
+    println!("answered and refused: {outcomes:?}");
+    let auth_requests: Vec<_> = outcomes.iter().filter(|(kind, _)| kind.starts_with("Auth ")).collect();
+    assert_eq!(auth_requests.len(), 17, "of each kind: {auth_requests:?}");
+    assert!(auth_requests.iter().all(|(_, [answered, _])| *answered > 0), "{auth_requests:?}");
+}
+
+#[test]
+fn runs_of_one_seed_are_identical() {
+    for (seed, scenario) in (0..4).map(|seed| (seed, None)).chain([(0, Some(Scenario::Users)), (1, Some(Scenario::Users))]) {
+        let run = || Simulator::default().run(&Options { scenario, ..Options::seed(seed) });
+        let (one, other) = (run(), run());
+        assert_eq!((one.trace_hash, one.events), (other.trace_hash, other.events), "seed {seed} {scenario:?}");
+    }
+}
+
+/// Runs each scenario. Also checks that an event occurs on which the bug depends.
+#[test]
+fn scenarios_have_no_findings() {
+    let simulator = Simulator::default();
+    for scenario in Scenario::ALL {
+        let mut occurrences = 0;
+        let first = seeds(0, 1);
+        // More seeds only if the event is rare.
+        for seed in first.start..first.end + 20 {
+            if seed >= first.end && occurrences > 0 {
+                break;
+            }
+            let report = simulator.run(&Options { scenario: Some(scenario), ..Options::seed(seed) });
+            occurrences += scenario.required_events().iter().filter_map(|event| report.counts.get(event)).sum::<u64>();
+            assert!(report.findings.is_empty(), "{}", describe(&report));
+        }
+        assert!(occurrences > 0, "{}: none of {:?}", scenario.name(), scenario.required_events());
+    }
+}
+
+/// Repeats the runs in which the simulator has found bugs of the server.
+#[test]
+fn fixed_bugs_stay_fixed() {
+    let once = |seed, scenario| Options { scenario, ..Options::seed(seed) };
+    // Found before membership changes and users were simulated. Without them the run is the same.
+    let same_members = |seed, scenario| Options { without: BTreeSet::from([Kind::Members, Kind::Users]), ..once(seed, scenario) };
+    let found = [
+        // A leader that had not applied the grant of a lease replied that the lease did not exist.
+        same_members(48, None),
+        // A member stopped when a snapshot arrived while another one waited to be installed.
+        once(57, Some(Scenario::Issue18055)),
+        // Without the strict check two operators removed the last two voters, and all members
+        // stopped for good.
+        once(1020, None),
+        // The last remaining voter served reads before it had applied everything that the removed
+        // voter had shown.
+        once(5516, Some(Scenario::Members)),
+        // A removed leader stopped before the last voter knew of the removal. That voter waited for
+        // its vote forever.
+        once(6405, Some(Scenario::Members)),
+        once(5381, Some(Scenario::Members)),
+        // A learner was removed while it was cut off, and never learned of it.
+        once(6054, Some(Scenario::Members)),
+        // All voters were replaced while a member was away. It learned of its removal from a member
+        // that it knew as a learner, and ignored that.
+        once(6492, Some(Scenario::Members)),
+        // A member that was behind waited for the entry of a token. Authentication had been
+        // disabled meanwhile, and it rejected the token.
+        once(2184, Some(Scenario::Users)),
+    ];
+    for options in found {
+        let report = Simulator::default().run(&options);
+        assert!(report.findings.is_empty(), "{}", describe(&report));
+    }
+}

@@ -1,0 +1,119 @@
+//! Simulated links of a member: collects what it sends, and reports which members are connected.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
+
+use parking_lot::Mutex;
+use quorate_proto::peer as wire;
+use tokio::sync::oneshot;
+
+use quorate_core::{
+    limits,
+    parts::{LeaderFuture, LeaderLink, Transport},
+};
+
+/// Replaces the links to other members. The cluster's event loop delivers what is collected here.
+#[derive(Default)]
+pub struct SimulatedTransport {
+    pub messages: Mutex<Vec<wire::Message>>,
+    pub leader_calls: Mutex<Vec<LeaderCall>>,
+    links: Mutex<Links>,
+}
+
+#[derive(Default)]
+struct Links {
+    /// Members to which this one keeps links.
+    peers: BTreeSet<u64>,
+    /// Connected members, and since when by this member's clock.
+    connected: BTreeMap<u64, Instant>,
+    /// Members that were connected at any time since this process started.
+    ever_connected: BTreeSet<u64>,
+    /// Members that have sent a message. They get responses even if this member does not know them
+    /// yet.
+    callers: BTreeSet<u64>,
+}
+
+/// A request to the leader.
+pub struct LeaderCall {
+    pub leader: u64,
+    pub request: LeaderRequest,
+}
+
+/// The request and where its result goes. Dropping the sender reports that the leader is
+/// unreachable.
+pub enum LeaderRequest {
+    RenewLeases(Vec<i64>, oneshot::Sender<Result<Vec<i64>, tonic::Status>>),
+    PromoteMember(u64, oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>),
+    LeaseTimeToLive(i64, bool, oneshot::Sender<Result<wire::LeaseTimeToLiveReply, tonic::Status>>),
+}
+
+impl SimulatedTransport {
+    /// Sets whether a member is connected: `now` is the present time, or `None` if it is not. An
+    /// existing connection keeps its start time. Returns whether the connection is new.
+    pub fn set_connected(&self, member: u64, now: Option<Instant>) -> bool {
+        let mut links = self.links.lock();
+        let was = links.connected.contains_key(&member);
+        match now {
+            Some(now) => {
+                links.connected.entry(member).or_insert(now);
+                links.ever_connected.insert(member);
+            }
+            None => drop(links.connected.remove(&member)),
+        }
+        now.is_some() && !was
+    }
+
+    /// Records that a message of this member has arrived.
+    pub fn add_caller(&self, member: u64) {
+        self.links.lock().callers.insert(member);
+    }
+
+    fn call<T: Send + 'static>(
+        &self,
+        leader: u64,
+        request: impl FnOnce(oneshot::Sender<Result<T, tonic::Status>>) -> LeaderRequest,
+    ) -> LeaderFuture<T> {
+        let (reply, answer) = oneshot::channel();
+        if self.links.lock().peers.contains(&leader) {
+            self.leader_calls.lock().push(LeaderCall { leader, request: request(reply) });
+        }
+        Box::pin(async move { answer.await.unwrap_or_else(|_| Err(tonic::Status::unavailable("out of reach"))) })
+    }
+}
+
+impl Transport for SimulatedTransport {
+    fn send(&self, messages: Vec<wire::Message>) {
+        let links = self.links.lock();
+        let is_known = |id| links.peers.contains(&id) || links.callers.contains(&id);
+        self.messages.lock().extend(messages.into_iter().filter(|message| is_known(message.to)));
+    }
+
+    fn set_peers(&self, peers: Vec<(u64, Vec<String>)>) {
+        self.links.lock().peers = peers.into_iter().map(|(id, _)| id).collect();
+    }
+
+    fn active_since(&self, member: u64) -> Option<Instant> {
+        let links = self.links.lock();
+        links.connected.get(&member).copied().filter(|_| links.peers.contains(&member))
+    }
+
+    fn version_of(&self, member: u64) -> Option<String> {
+        self.links.lock().ever_connected.contains(&member).then(|| limits::SERVER_VERSION.to_owned())
+    }
+}
+
+impl LeaderLink for SimulatedTransport {
+    fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+        self.call(leader, |reply| LeaderRequest::RenewLeases(ids, reply))
+    }
+
+    fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
+        self.call(leader, |reply| LeaderRequest::LeaseTimeToLive(id, keys, reply))
+    }
+
+    fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+        self.call(leader, |reply| LeaderRequest::PromoteMember(id, reply))
+    }
+}

@@ -1,0 +1,14 @@
+//! What the tests of several packages and the simulator share. The product contains none of it.
+//!
+//! - [`MemoryLog`] and [`MemoryStore`] replace the Raft log and the state file.
+//! - [`SimulatedClock`] replaces the system's clock.
+//! - [`mangle`] gives malformed input to readers of external bytes.
+
+mod clock;
+pub mod mangle;
+mod memory_log;
+mod memory_store;
+
+pub use clock::SimulatedClock;
+pub use memory_log::MemoryLog;
+pub use memory_store::MemoryStore;
