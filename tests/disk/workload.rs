@@ -12,7 +12,7 @@ use quorate_proto::storage::Quota;
 use quorate_raft::{HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite};
 use quorate_state::{
     apply::{Command, Proposal},
-    quota::QuotaChange,
+    prefix_quota::PrefixQuotaChange,
 };
 use quorate_storage::wal::FileSizes;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
@@ -150,7 +150,7 @@ fn command(rng: &mut StdRng, index: u64) -> Command {
         0..56 => Command::Put(put(rng)),
         56..60 => {
             let quota = Quota { prefix: "key 00".into(), keys_max: rng.random_range(0..8), ..Quota::default() };
-            Command::Quota(QuotaChange { quota, counted_at: 0 })
+            Command::Quota(PrefixQuotaChange { quota, counted_at: 0 })
         }
         60..70 => {
             let range_end = if rng.random_bool(0.1) { Bytes::from_static(b"key 02") } else { Bytes::new() };

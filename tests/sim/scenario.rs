@@ -64,7 +64,7 @@ pub enum Scenario {
     /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders change.
     Repairs,
     /// Not an etcd bug: a quota refuses writes while members crash, catch up and are repaired.
-    Quotas,
+    PrefixQuotas,
 }
 
 impl Scenario {
@@ -91,7 +91,7 @@ impl Scenario {
         Self::Snapshots,
         Self::Users,
         Self::Repairs,
-        Self::Quotas,
+        Self::PrefixQuotas,
     ];
 
     /// Returns the name on the command line.
@@ -119,7 +119,7 @@ impl Scenario {
             Self::Snapshots => "snapshots",
             Self::Users => "users",
             Self::Repairs => "repairs",
-            Self::Quotas => "quotas",
+            Self::PrefixQuotas => "quotas",
         }
     }
 
@@ -145,7 +145,7 @@ impl Scenario {
             Self::Snapshots => &["sender compacted and defragmented"],
             Self::Users => &["snapshot with users"],
             Self::Repairs => &["repaired"],
-            Self::Quotas => &["over quota"],
+            Self::PrefixQuotas => &["over quota"],
         }
     }
 
@@ -160,7 +160,7 @@ impl Scenario {
                 plan.flush = MILLIS..200 * MILLIS;
                 plan.flush_pause = MILLIS..50 * MILLIS;
             }
-            Self::Quotas => {
+            Self::PrefixQuotas => {
                 plan.weights =
                     vec![(6, Kind::Quota), (2, Kind::Crash), (1, Kind::Partition), (1, Kind::Defragment), (1, Kind::Repair)];
             }

@@ -9,7 +9,7 @@ use crate::cmd::{
 };
 use bytes::Bytes;
 use prost::Message;
-use quorate_core::offline::backup::{self, SnapshotContents};
+use quorate_core::offline::backup::{self, BackupContents};
 use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
@@ -30,7 +30,7 @@ impl SnapshotKeys {
             length: 0,
         };
         let mut added = Ok(());
-        let read = SnapshotContents::open(path).map_err(failure)?.records(|_, _, record| {
+        let read = BackupContents::open(path).map_err(failure)?.records(|_, _, record| {
             added = keys.add(record, prefix);
             added.is_ok()
         });

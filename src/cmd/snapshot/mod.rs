@@ -17,7 +17,7 @@ use super::{
     context::Context,
     error::{CliError, Kind},
 };
-use quorate_core::offline::backup::SnapshotError;
+use quorate_core::offline::backup::BackupError;
 
 /// Save the data of a cluster to a file, and make a new cluster from it
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -46,7 +46,7 @@ pub fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
 }
 
 /// The texts of these errors include their causes.
-pub fn failure(error: SnapshotError) -> CliError {
+pub fn failure(error: BackupError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }
 

@@ -13,7 +13,7 @@ use crate::cmd::{
     keys::progress::until_signal,
     output, rpc_error,
 };
-use quorate_core::offline::backup::{IncomingSnapshot, SnapshotError};
+use quorate_core::offline::backup::{BackupError, IncomingBackup};
 
 /// Save a snapshot of one member to a file
 ///
@@ -59,7 +59,7 @@ pub async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
     let saving = async {
         let mut piece = pieces.message().await.map_err(|status| interrupted(rpc_error::text(&status)))?.unwrap_or_default();
         let total = piece.remaining_bytes + piece.blob.len() as u64;
-        let mut file = IncomingSnapshot::create(path, total).map_err(failure)?;
+        let mut file = IncomingBackup::create(path, total).map_err(failure)?;
         let bar = progress_bar("Saving");
         bar.set_length(total);
         loop {
@@ -84,6 +84,6 @@ fn interrupted(text: impl Into<String>) -> CliError {
     CliError::new(Kind::Interrupted, text)
 }
 
-fn failure(error: SnapshotError) -> CliError {
+fn failure(error: BackupError) -> CliError {
     super::failure(error).with_kind(Kind::Interrupted)
 }

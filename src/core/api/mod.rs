@@ -27,6 +27,7 @@
 pub mod auth;
 pub mod cluster;
 pub mod coordination;
+pub mod extensions;
 pub mod grpc;
 pub mod health_check;
 pub mod http;
@@ -36,6 +37,5 @@ pub mod lease;
 pub mod maintenance;
 pub mod migration;
 pub mod reflection;
-pub mod storage;
 pub mod v2;
 pub mod watch;

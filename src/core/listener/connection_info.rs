@@ -4,7 +4,7 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
 use parking_lot::Mutex;
 
-use super::connections::Usage;
+use super::connections::ConnectionUsage;
 use crate::security::users::Source;
 
 /// Information about a connection that does not depend on its requests.
@@ -15,7 +15,7 @@ pub struct ConnectionInfo {
     /// The client's address as failed logins are counted.
     pub source: Source,
     /// What the client uses over this connection.
-    pub usage: Arc<Usage>,
+    pub usage: Arc<ConnectionUsage>,
     pub after_upgrade: AfterUpgrade,
 }
 

@@ -77,7 +77,7 @@ struct Shared {
 
 /// A connection, and what the last checks found.
 struct OpenConnection {
-    usage: Arc<Usage>,
+    usage: Arc<ConnectionUsage>,
     close: oneshot::Sender<CloseReason>,
     read_bytes: u64,
     idle_checks: u32,
@@ -114,8 +114,8 @@ impl Connections {
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
     /// receiver gets a reason.
-    pub fn add(&self) -> (Arc<Usage>, oneshot::Receiver<CloseReason>) {
-        let usage = Arc::new(Usage {
+    pub fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
+        let usage = Arc::new(ConnectionUsage {
             shared: Arc::clone(&self.shared),
             calls: Arc::default(),
             unread_bytes: AtomicUsize::new(0),
@@ -168,7 +168,7 @@ impl Connections {
 }
 
 /// What a client uses over one connection.
-pub struct Usage {
+pub struct ConnectionUsage {
     shared: Arc<Shared>,
     /// Each call in progress over this connection holds a clone.
     calls: Arc<()>,
@@ -180,9 +180,12 @@ pub struct Usage {
     writes: WriteQueue,
 }
 
-impl fmt::Debug for Usage {
+impl fmt::Debug for ConnectionUsage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Usage").field("calls", &self.calls()).field("unread_bytes", &self.unread_bytes()).finish_non_exhaustive()
+        f.debug_struct("ConnectionUsage")
+            .field("calls", &self.calls())
+            .field("unread_bytes", &self.unread_bytes())
+            .finish_non_exhaustive()
     }
 }
 
@@ -191,7 +194,7 @@ pub struct ActiveCall {
     _counted: [Arc<()>; 2],
 }
 
-impl Usage {
+impl ConnectionUsage {
     fn calls(&self) -> usize {
         Arc::strong_count(&self.calls) - 1
     }
@@ -242,7 +245,7 @@ impl Usage {
 /// Memory that a connection uses for responses.
 pub struct UnreadCharge {
     bytes: usize,
-    usage: Arc<Usage>,
+    usage: Arc<ConnectionUsage>,
     _charge: BudgetCharge,
 }
 
@@ -255,7 +258,7 @@ impl Drop for UnreadCharge {
 /// A part of a response. The transport drops it when the client has read it.
 pub struct UnreadData {
     data: Bytes,
-    usage: Arc<Usage>,
+    usage: Arc<ConnectionUsage>,
     _charge: UnreadCharge,
 }
 
@@ -280,7 +283,7 @@ mod tests {
 
     use super::*;
 
-    type Added = (Arc<Usage>, oneshot::Receiver<CloseReason>);
+    type Added = (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>);
 
     fn check(connections: &Connections, times: u32) {
         (0..times).for_each(|_| connections.check());
@@ -329,7 +332,7 @@ mod tests {
     fn greedy_clients_leave_calls_for_others() {
         let connections = Connections::with_calls_max(ResponseBudget::new(100), 9);
         let (greedy, other, last) = (connections.add().0, connections.add().0, connections.add().0);
-        let begin_all = |usage: &Usage| from_fn(|| usage.begin_call()).collect::<Vec<_>>();
+        let begin_all = |usage: &ConnectionUsage| from_fn(|| usage.begin_call()).collect::<Vec<_>>();
         let calls = [begin_all(&greedy), begin_all(&other), begin_all(&last)];
         assert_eq!(calls.each_ref().map(Vec::len), [5, 2, 1]);
         drop(calls);

@@ -20,7 +20,7 @@ use super::{
     accept::{BoxError, OutgoingBody, Serves},
     call_metrics::{Call, RequestBody, ResponseBody},
     connection_info::ConnectionInfo,
-    connections::{ActiveCall, UnreadCharge, UnreadData, Usage},
+    connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
     http::{Body as HttpBody, HttpHandler, is_grpc},
     limits::ConnectionLimits,
     socket::NewCalls,
@@ -122,14 +122,14 @@ where
 /// Body of a response. Counts its parts until the client has read them.
 pub struct CountedBody<GB> {
     body: Either<ResponseBody<GB>, HttpBody>,
-    usage: Arc<Usage>,
+    usage: Arc<ConnectionUsage>,
     /// For the parts that are still in `body`. The transport takes the next part only when the client
     /// has room for it.
     held: Option<UnreadCharge>,
     _call: Option<ActiveCall>,
 }
 
-fn held(body: &impl Body, usage: &Arc<Usage>) -> Option<UnreadCharge> {
+fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {
     let bytes = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok())?;
     (bytes >= HELD_BYTES_MIN).then(|| usage.charge(bytes))
 }

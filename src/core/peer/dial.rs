@@ -40,7 +40,7 @@ pub type Client = PeerClient<InterceptedService<Channel, Introduction>>;
 
 /// What this member needs to call others. Cheap to clone.
 #[derive(Clone)]
-pub struct Caller {
+pub struct Dialer {
     pub ids: Ids,
     /// Time limit for connecting to one URL.
     pub attempt_timeout: Duration,
@@ -141,10 +141,10 @@ pub struct Dialled {
 ///
 /// # Errors
 /// The first refusal, or else the error of the last URL.
-pub async fn dial(urls: &[String], caller: &Caller, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+pub async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
-        match tokio::time::timeout(caller.attempt_timeout, dial_one(url, caller, to, keep_alive_timeout)).await {
+        match tokio::time::timeout(dialer.attempt_timeout, dial_one(url, dialer, to, keep_alive_timeout)).await {
             Ok(Ok(dialled)) => return Ok(dialled),
             Ok(Err(error)) if !last.is_refusal() => last = error,
             Ok(Err(_)) => {}
@@ -155,9 +155,9 @@ pub async fn dial(urls: &[String], caller: &Caller, to: u64, keep_alive_timeout:
     Err(last)
 }
 
-async fn dial_one(url: &str, caller: &Caller, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
-    let ids = caller.ids;
-    let connector = Connector::new(url, caller.tls.as_ref())?.with_tcp_timeout(caller.attempt_timeout / 4);
+async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+    let ids = dialer.ids;
+    let connector = Connector::new(url, dialer.tls.as_ref())?.with_tcp_timeout(dialer.attempt_timeout / 4);
     let channel = Endpoint::from(connector.uri())
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
@@ -171,7 +171,7 @@ async fn dial_one(url: &str, caller: &Caller, to: u64, keep_alive_timeout: Durat
     let mut client =
         PeerClient::with_interceptor(channel, Introduction::new(ids, to)).max_decoding_message_size(RECEIVE_BYTES_MAX);
 
-    let introduction = wire::Introduction { version: PEER_VERSION.to_owned(), directories: caller.directories.announced() };
+    let introduction = wire::Introduction { version: PEER_VERSION.to_owned(), directories: dialer.directories.announced() };
     let identity = client.identify(introduction).await.map_err(|status| DialError::from_status(url, &status))?.into_inner();
     if (identity.cluster_id, identity.member_id) != (ids.cluster_id, to) {
         let reason = format!(
@@ -180,7 +180,7 @@ async fn dial_one(url: &str, caller: &Caller, to: u64, keep_alive_timeout: Durat
         );
         return Err(DialError::Refused { url: url.to_owned(), reason });
     }
-    caller.directories.compare(to, &identity.directories).await.map_err(|error| match error {
+    dialer.directories.compare(to, &identity.directories).await.map_err(|error| match error {
         CompareError::DirectoryMismatch(disagreement) => DialError::OtherDirectories { url: url.to_owned(), disagreement },
         CompareError::NotSaved(_) => DialError::Connect { url: url.to_owned(), reason: error.to_string() },
     })?;

@@ -26,7 +26,7 @@ use tracing::{debug, info, warn};
 use super::{
     Inbound, LinkEvent,
     connectivity::{Connectivity, Side},
-    dial::{Caller, Client, DialError, Dialled, Removal, causes, dial},
+    dial::{Client, DialError, Dialer, Dialled, Removal, causes, dial},
     limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
         REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
@@ -54,7 +54,7 @@ pub struct Peer {
     urls: Mutex<Vec<String>>,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,
-    pub caller: Caller,
+    pub dialer: Dialer,
     replicate: Arc<Queue>,
     control: Arc<Queue>,
     /// Ends the pause before the next attempt.
@@ -65,7 +65,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    pub fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, caller: Caller) -> Self {
+    pub fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
         Self {
             id,
             connectivity: Connectivity::default(),
@@ -74,7 +74,7 @@ impl Peer {
             is_sending_snapshot: Arc::default(),
             urls: Mutex::new(urls),
             own_urls,
-            caller,
+            dialer,
             replicate: Arc::new(Queue::new(REPLICATE_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX)),
             control: Arc::new(Queue::new(CONTROL_QUEUE_MESSAGES_MAX, CONTROL_QUEUE_BYTES_MAX)),
             retry: Notify::new(),
@@ -86,7 +86,7 @@ impl Peer {
     /// The URLs to try, in this order.
     pub fn urls(&self) -> Vec<String> {
         let known = self.urls.lock().to_vec();
-        self.caller.moved_members.complete(self.id, known)
+        self.dialer.moved_members.complete(self.id, known)
     }
 
     /// Replaces the URLs. An existing connection stays open. If a link is down, the new URLs are
@@ -196,19 +196,19 @@ pub async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inb
 async fn open(peer: &Peer, stream: Route) -> Result<(Client, Streaming<wire::Batch>), DialError> {
     let is_bulk = stream == Route::Replicate;
     let keep_alive_timeout = if is_bulk { KEEP_ALIVE_TIMEOUT_BULK } else { KEEP_ALIVE_TIMEOUT };
-    let Dialled { mut client, url, version } = dial(&peer.urls(), &peer.caller, peer.id, keep_alive_timeout).await?;
+    let Dialled { mut client, url, version } = dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await?;
     peer.version.store(Some(Arc::new(version)));
     if !is_bulk {
-        let caller = wire::Caller { peer_urls: peer.own_urls.to_vec() };
-        match tokio::time::timeout(peer.caller.attempt_timeout, client.reach_me_at(caller)).await {
-            Ok(Ok(answer)) => peer.caller.moved_members.set(peer.id, answer.into_inner().members),
+        let dialer = wire::Dialer { peer_urls: peer.own_urls.to_vec() };
+        match tokio::time::timeout(peer.dialer.attempt_timeout, client.reach_me_at(dialer)).await {
+            Ok(Ok(answer)) => peer.dialer.moved_members.set(peer.id, answer.into_inner().members),
             Ok(Err(status)) => return Err(DialError::from_status(&url, &status)),
             Err(_) => return Err(DialError::TimedOut { url }),
         }
     }
     let outgoing = peer.queue(stream).attach();
     let opening = async { if is_bulk { client.replicate(outgoing).await } else { client.control(outgoing).await } };
-    match tokio::time::timeout(peer.caller.attempt_timeout, opening).await {
+    match tokio::time::timeout(peer.dialer.attempt_timeout, opening).await {
         Ok(Ok(response)) => Ok((client, response.into_inner())),
         Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
         Err(_) => Err(DialError::TimedOut { url }),
@@ -229,7 +229,7 @@ async fn receive_responses(
         match responses.message().await {
             Ok(Some(wire::Batch { messages })) if messages.is_empty() => {}
             Ok(Some(wire::Batch { messages })) => {
-                if let Err(reason) = messages.iter().try_for_each(|message| check(message, peer.caller.ids.member_id, stream)) {
+                if let Err(reason) = messages.iter().try_for_each(|message| check(message, peer.dialer.ids.member_id, stream)) {
                     return (reason, None);
                 }
                 if !inbound.is_removed(peer.id) {

@@ -250,7 +250,7 @@ impl Peer for Listener {
         send_rows(Arc::clone(&outbox.source)).map(Response::new)
     }
 
-    async fn reach_me_at(&self, request: Request<wire::Caller>) -> Result<Response<wire::MovedMembers>, Status> {
+    async fn reach_me_at(&self, request: Request<wire::Dialer>) -> Result<Response<wire::MovedMembers>, Status> {
         let from = self.admit(request.metadata())?;
         let Some(outbox) = &self.outbox else { return Ok(Response::new(wire::MovedMembers::default())) };
         outbox.add_caller(from, request.into_inner().peer_urls);

@@ -19,7 +19,7 @@ use tracing::{debug, info, warn};
 
 use super::{
     Inbound, LinkEvent, SnapshotSource, Transport,
-    dial::Caller,
+    dial::Dialer,
     directories::Directories,
     introduction::Ids,
     limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
@@ -31,7 +31,7 @@ use crate::security::tls::ClientTls;
 
 /// The links to all other members. Dropping it closes them.
 pub struct Outbox {
-    caller: Caller,
+    dialer: Dialer,
     inbound: Arc<dyn Inbound>,
     pub(super) source: Arc<dyn SnapshotSource>,
     runtime: Handle,
@@ -87,40 +87,40 @@ impl Outbox {
         own_urls: Vec<String>,
     ) -> Self {
         let own_urls = own_urls.into();
-        let caller = Caller {
+        let dialer = Dialer {
             ids,
             attempt_timeout: ATTEMPT_TIMEOUT_MIN,
             tls: None,
             directories: Arc::new(Directories::unknown()),
             moved_members: Arc::default(),
         };
-        Self { caller, inbound, source, runtime, own_urls, peers: ArcSwap::default(), known: Mutex::default() }
+        Self { dialer, inbound, source, runtime, own_urls, peers: ArcSwap::default(), known: Mutex::default() }
     }
 
     /// Sets the TLS configuration for URLs that need it.
     pub fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
-        self.caller.tls = tls;
+        self.dialer.tls = tls;
         self
     }
 
     /// Allows more time to connect if the election timeout is long, as it is on slow networks.
     pub fn with_election_timeout(mut self, timeout: Duration) -> Self {
-        self.caller.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
+        self.dialer.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
         self
     }
 
     /// Sets the known ids of the members' data directories.
     pub fn with_directories(mut self, directories: Directories) -> Self {
-        self.caller.directories = Arc::new(directories);
+        self.dialer.directories = Arc::new(directories);
         self
     }
 
     /// The known ids of the members' data directories.
     pub fn directories(&self) -> &Arc<Directories> {
-        &self.caller.directories
+        &self.dialer.directories
     }
 
-    /// Records the URLs that a caller advertises. They are tried after the URLs that the cluster
+    /// Records the URLs that a calling member advertises. They are tried after the URLs that the cluster
     /// knows.
     pub fn add_caller(&self, member: u64, mut urls: Vec<String>) {
         let mut known = self.known.lock();
@@ -133,7 +133,7 @@ impl Outbox {
         let is_member = known.members.contains_key(&member);
         let strangers = known.callers.keys().filter(|id| !known.members.contains_key(id)).count();
         let fits = is_member || known.callers.contains_key(&member) || strangers < UNKNOWN_CALLERS_MAX;
-        if is_new && fits && member != self.caller.ids.member_id {
+        if is_new && fits && member != self.dialer.ids.member_id {
             let peer = format!("{member:x}");
             if is_member {
                 info!(
@@ -160,7 +160,7 @@ impl Outbox {
     fn link_to(&self, known: &Known) {
         let present = self.peers.load_full();
         let mut next = BTreeMap::new();
-        for (id, urls) in known.peers().into_iter().filter(|(id, _)| *id != self.caller.ids.member_id) {
+        for (id, urls) in known.peers().into_iter().filter(|(id, _)| *id != self.dialer.ids.member_id) {
             let links = match present.get(&id) {
                 Some(links) => {
                     links.peer.set_urls(urls);
@@ -199,7 +199,7 @@ impl Outbox {
     }
 
     fn link(&self, id: u64, urls: Vec<String>) -> Links {
-        let peer = Arc::new(Peer::new(id, urls, Arc::clone(&self.own_urls), self.caller.clone()));
+        let peer = Arc::new(Peer::new(id, urls, Arc::clone(&self.own_urls), self.dialer.clone()));
         let tasks = [Route::Control, Route::Replicate].map(|stream| {
             self.runtime.spawn(keep_connected(Arc::clone(&peer), stream, Arc::clone(&self.inbound))).abort_handle()
         });

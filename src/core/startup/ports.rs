@@ -20,6 +20,7 @@ use crate::{
         auth::AuthService,
         cluster::ClusterService,
         coordination::{ElectionService, LocalClient, LockService},
+        extensions::ExtensionsService,
         grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
         health_check::HealthCheck,
         http::{
@@ -27,13 +28,12 @@ use crate::{
             log_level::{LogLevelService, SetLogLevel},
             router::HttpRouter,
         },
-        json_gateway::Gateway,
+        json_gateway::JsonGateway,
         kv::KvService,
         lease::LeaseService,
         maintenance::MaintenanceService,
         migration::MigrationService,
         reflection::ReflectionService,
-        storage::StorageService,
         v2::KeysApi,
         watch::{WatchOptions, WatchService},
     },
@@ -145,7 +145,7 @@ impl BoundPorts {
         for listener in self.metrics {
             serving.clients.spawn_on(serve(listener, Serves::Http, &http), clients.handle());
         }
-        http.gateway = config.json_gateway.then(|| Gateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
+        http.gateway = config.json_gateway.then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
         let keys = KeysApi::new(member.server().clone(), Arc::clone(&connections.unfinished), stop.clone());
         clients.spawn(Arc::clone(&keys).run());
         http.keys = config.http_keys.then_some(keys);
@@ -203,7 +203,7 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
             .max_decoding_message_size(bytes_max),
         auth: AuthServer::new(AuthService::new(server.clone())).max_decoding_message_size(bytes_max),
         maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone())).max_decoding_message_size(bytes_max),
-        storage: StorageServer::new(StorageService::new(server.clone())).max_decoding_message_size(bytes_max),
+        storage: StorageServer::new(ExtensionsService::new(server.clone())).max_decoding_message_size(bytes_max),
         migration: MigrationServer::new(MigrationService::new(server)).max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
         reflection: ReflectionService::new(),

@@ -7,7 +7,7 @@
 //! - [`mvcc`] stores keys with their history; [`lease`] the leases and the keys attached to them
 //! - [`auth`] stores users, roles and tokens, and checks permissions
 //! - [`membership`] stores the members of the cluster; [`alarm`] their alarms
-//! - [`quota`] limits the keys below prefixes
+//! - [`prefix_quota`] limits the keys below prefixes
 //! - [`tree`] presents the keys as files and directories, for the HTTP keys API
 //! - [`etcd`] converts the state to and from the database of etcd
 //! - [`refusal`] defines why requests are refused
@@ -23,6 +23,6 @@ pub mod key_range;
 pub mod lease;
 pub mod membership;
 pub mod mvcc;
-pub mod quota;
+pub mod prefix_quota;
 pub mod refusal;
 pub mod tree;

@@ -34,7 +34,7 @@ pub enum Refusal {
     #[error(transparent)]
     Migration(#[from] MigrationRefusal),
     #[error(transparent)]
-    Quota(#[from] QuotaRefusal),
+    Quota(#[from] PrefixQuotaRefusal),
     /// Too few undamaged voters would be left for a quorum.
     #[error("too many damaged members")]
     TooManyDamaged,
@@ -61,7 +61,7 @@ pub enum Refusal {
 
 /// Why a write or a setting was refused because of the quota of a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum QuotaRefusal {
+pub enum PrefixQuotaRefusal {
     #[error("too many keys for the quota")]
     TooManyKeys,
     #[error("too many bytes for the quota")]

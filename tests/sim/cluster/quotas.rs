@@ -1,10 +1,10 @@
-//! Quotas: an operator limits the clients' prefix. In the end all members must know its exact usage.
+//! Prefix quotas: an operator limits the clients' prefix. In the end all members must know its exact usage.
 
 use quorate_proto::storage::Quota;
 
 use super::Cluster;
 use quorate_core::parts::{PREFIX_QUOTA_EXCEEDED, ServerHandle};
-use quorate_state::{apply::Command, mvcc::View, quota::QuotaChange};
+use quorate_state::{apply::Command, mvcc::View, prefix_quota::PrefixQuotaChange};
 use quorate_verify::history::Outcome;
 
 pub(super) fn is_over_quota(outcome: &Outcome) -> bool {
@@ -40,7 +40,7 @@ impl Cluster {
     }
 }
 
-fn count(server: &ServerHandle, quota: Quota) -> QuotaChange {
+fn count(server: &ServerHandle, quota: Quota) -> PrefixQuotaChange {
     let view = View::new(server.store().backend().state(), server.store().current_revision());
-    QuotaChange::count(quota, &view).expect("memory can be read")
+    PrefixQuotaChange::count(quota, &view).expect("memory can be read")
 }

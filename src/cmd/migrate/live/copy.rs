@@ -22,7 +22,7 @@ use crate::cmd::{
     error::{CliError, Kind, note},
     snapshot::failure,
 };
-use quorate_core::offline::backup::{SnapshotContents, position};
+use quorate_core::offline::backup::{BackupContents, position};
 
 /// Revisions from which a snapshot is faster than a watch, once per command. etcd sends about 5,000 revisions per
 /// second to a watch that is behind, and reads all that is left for each thousand.
@@ -117,7 +117,7 @@ impl Copy {
         self.has_users = false;
     }
 
-    async fn set_users(&mut self, snapshot: &SnapshotContents) -> Result<(), CliError> {
+    async fn set_users(&mut self, snapshot: &BackupContents) -> Result<(), CliError> {
         let users = snapshot.users().map_err(failure)?;
         let state = &self.target.state;
         let is_old = users.revision < state.auth_revision && self.target.received().main > 1;
@@ -127,7 +127,7 @@ impl Copy {
         self.target.set_users(users).await
     }
 
-    async fn snapshot(&mut self) -> Result<SnapshotContents, CliError> {
+    async fn snapshot(&mut self) -> Result<BackupContents, CliError> {
         let mut attempt = 1;
         loop {
             match self.source.snapshot(&self.directory).await {

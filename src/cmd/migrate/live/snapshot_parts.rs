@@ -13,7 +13,7 @@ use bytes::Bytes;
 use quorate_proto::migration::{Kept, Position, Record};
 
 use super::target::Chunk;
-use quorate_core::offline::backup::{SnapshotContents, SnapshotError};
+use quorate_core::offline::backup::{BackupContents, BackupError};
 
 /// Records that are compared in one step.
 const KEPT_RECORDS_MAX: usize = 20_000;
@@ -31,7 +31,7 @@ pub enum Part {
 
 /// Reads a snapshot for a target.
 pub struct SnapshotReader<'a> {
-    pub snapshot: &'a SnapshotContents,
+    pub snapshot: &'a BackupContents,
     /// The last record that the target has, and its current revision.
     pub received: Position,
     pub current: i64,
@@ -45,7 +45,7 @@ pub struct SnapshotReader<'a> {
 /// The receiver of the parts has ended the reading.
 struct Ended;
 
-type Read<T> = Result<Result<T, Ended>, SnapshotError>;
+type Read<T> = Result<Result<T, Ended>, BackupError>;
 
 impl SnapshotReader<'_> {
     /// Sends all parts that the target lacks, and returns whether there are any. There are none if
@@ -53,7 +53,7 @@ impl SnapshotReader<'_> {
     ///
     /// # Errors
     /// If the snapshot cannot be read or is damaged.
-    pub fn run(&self) -> Result<bool, SnapshotError> {
+    pub fn run(&self) -> Result<bool, BackupError> {
         let compact = self.snapshot.compact_revision()?;
         if self.gaps_until > self.current.max(compact) {
             return Ok(false);

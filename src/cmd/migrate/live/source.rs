@@ -24,7 +24,7 @@ use crate::cmd::{
     rpc_error,
     snapshot::save,
 };
-use quorate_core::offline::backup::SnapshotContents;
+use quorate_core::offline::backup::BackupContents;
 
 /// Requests for leases at a time.
 const LEASES_IN_FLIGHT: usize = 64;
@@ -78,7 +78,7 @@ impl Source {
     }
 
     /// Saves a snapshot of one member in `directory`. The file is removed when it is closed.
-    pub fn snapshot(&mut self, directory: &Path) -> impl Future<Output = Result<SnapshotContents, CliError>> + Send + use<> {
+    pub fn snapshot(&mut self, directory: &Path) -> impl Future<Output = Result<BackupContents, CliError>> + Send + use<> {
         let (context, directory) = (self.context.clone(), directory.to_owned());
         // The next attempt asks another member.
         self.context.global.endpoints.rotate_left(1);
@@ -86,7 +86,7 @@ impl Source {
             let directory = tempfile::Builder::new().prefix("quorate-migrate-").tempdir_in(directory)?;
             let path = directory.path().join("snapshot.db");
             save(&context, &path).await?;
-            SnapshotContents::open(&path).map_err(crate::cmd::snapshot::failure)
+            BackupContents::open(&path).map_err(crate::cmd::snapshot::failure)
         }
     }
 

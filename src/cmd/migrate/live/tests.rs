@@ -23,7 +23,7 @@ use super::{
     snapshot_parts::{Part, SnapshotReader},
     target::Chunk,
 };
-use quorate_core::offline::backup::SnapshotContents;
+use quorate_core::offline::backup::BackupContents;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applier, ClosedGeneration, Command, Proposal, Reads, Reply, SharedState},
@@ -106,7 +106,7 @@ impl World {
         found.kvs.iter().map(decode).map(|kv| (kv.key.to_vec(), kv.value.to_vec())).collect()
     }
 
-    fn snapshot(&mut self) -> SnapshotContents {
+    fn snapshot(&mut self) -> BackupContents {
         self.flush();
         let disk = self.disk.read().unwrap();
         let bytes = measure(|file| export(disk.as_ref(), file)).unwrap();
@@ -115,7 +115,7 @@ impl World {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("snapshot.db");
         fs::write(&path, file).unwrap();
-        SnapshotContents::open(&path).unwrap()
+        BackupContents::open(&path).unwrap()
     }
 }
 
@@ -157,7 +157,7 @@ struct Copying {
     /// The source's contents at each revision.
     contents: BTreeMap<i64, Pairs>,
     /// An earlier snapshot, as of a member that is behind.
-    old: Option<Rc<SnapshotContents>>,
+    old: Option<Rc<BackupContents>>,
     random: StdRng,
 }
 

@@ -10,11 +10,11 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::{
+    error::CoordinationError,
     local_client::{CallerClient, LocalClient},
     observe, queue,
     queue::Joined,
     queue_entry::{Queue, QueueEntry, proclaim, resign},
-    refusal::Refusal,
     waiting_call::{Responder, spawn_call},
 };
 
@@ -39,11 +39,11 @@ impl election_server::Election for ElectionService {
 
     async fn proclaim(&self, request: Request<ProclaimRequest>) -> Result<Response<ProclaimResponse>, Status> {
         let (client, ProclaimRequest { leader, value }) = self.local.accept_request(request)?;
-        let LeaderKey { key, rev, lease, .. } = leader.ok_or(Refusal::MissingLeader)?;
+        let LeaderKey { key, rev, lease, .. } = leader.ok_or(CoordinationError::MissingLeader)?;
         let lease = client.lease_or_new(lease).await?;
         let answer = client.txn(proclaim(key, rev, value, lease)).await?;
         if !answer.succeeded {
-            return Err(Refusal::NotLeader.into());
+            return Err(CoordinationError::NotLeader.into());
         }
         Ok(Response::new(ProclaimResponse { header: Some(answer.header) }))
     }
@@ -51,7 +51,7 @@ impl election_server::Election for ElectionService {
     async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
         let holder = client.first_key(Queue::new(&request.name).holder()).await?;
-        let kv = holder.kv.ok_or(Refusal::NoLeader)?;
+        let kv = holder.kv.ok_or(CoordinationError::NoLeader)?;
         Ok(Response::new(LeaderResponse { header: Some(holder.header), kv: Some(kv) }))
     }
 
@@ -64,7 +64,7 @@ impl election_server::Election for ElectionService {
 
     async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
         let (client, ResignRequest { leader }) = self.local.accept_request(request)?;
-        let LeaderKey { key, rev, .. } = leader.ok_or(Refusal::MissingLeader)?;
+        let LeaderKey { key, rev, .. } = leader.ok_or(CoordinationError::MissingLeader)?;
         let answer = client.txn(resign(key, rev)).await?;
         Ok(Response::new(ResignResponse { header: Some(answer.header) }))
     }
@@ -108,12 +108,15 @@ async fn wait_until_first(client: &CallerClient, entry: &QueueEntry, joined: &Jo
     if joined.found.as_ref().is_some_and(|kv| kv.value != value) {
         let answer = client.txn(proclaim(entry.key.clone(), joined.revision, value, entry.lease)).await?;
         if !answer.succeeded {
-            return Err(Refusal::NotLeader.into());
+            return Err(CoordinationError::NotLeader.into());
         }
     }
     if joined.is_first {
         return Ok(());
     }
     queue::wait_for_predecessors(client, &entry.queue, joined.revision).await?;
-    queue::still_queued(client, entry, joined.revision).await?.map(|_| ()).ok_or_else(|| Refusal::ElectionSessionExpired.into())
+    queue::still_queued(client, entry, joined.revision)
+        .await?
+        .map(|_| ())
+        .ok_or_else(|| CoordinationError::ElectionSessionExpired.into())
 }

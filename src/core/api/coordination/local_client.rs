@@ -14,7 +14,7 @@ use tonic::{Request, Status};
 
 use super::{
     super::{kv, lease::LeaseService},
-    refusal::relayed,
+    error::relayed,
 };
 use crate::{
     api::{

@@ -7,11 +7,11 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{
+    error::CoordinationError,
     local_client::{CallerClient, LocalClient},
     queue,
     queue::Joined,
     queue_entry::QueueEntry,
-    refusal::Refusal,
     waiting_call::{Responder, spawn_call},
 };
 
@@ -79,5 +79,5 @@ async fn wait_until_first(client: &CallerClient, entry: &QueueEntry, joined: Joi
         return Ok(joined.header);
     }
     queue::wait_for_predecessors(client, &entry.queue, joined.revision).await?;
-    queue::still_queued(client, entry, joined.revision).await?.ok_or_else(|| Refusal::LockSessionExpired.into())
+    queue::still_queued(client, entry, joined.revision).await?.ok_or_else(|| CoordinationError::LockSessionExpired.into())
 }

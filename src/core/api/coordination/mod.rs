@@ -11,7 +11,7 @@
 //! [`lock`] and [`election`] are the services, and [`observe`] follows the leaders of an election.
 //! They reach the store only through [`local_client`], which acts with the caller's permissions.
 //!
-//! Error texts ([`refusal`]) are etcd's. As in etcd, the code is `Unknown` unless the error is
+//! Error texts ([`error`]) are etcd's. As in etcd, the code is `Unknown` unless the error is
 //! temporary.
 //!
 //! Differences from etcd, so that two clients never believe they hold the same lock or election:
@@ -22,12 +22,12 @@
 //! - If the history is compacted during a wait, the wait continues. In etcd it ends.
 
 pub mod election;
+mod error;
 mod local_client;
 pub mod lock;
 mod observe;
 mod queue;
 mod queue_entry;
-mod refusal;
 mod waiting_call;
 
 pub use self::local_client::LocalClient;

@@ -11,9 +11,9 @@ use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Code, Status};
 
 use super::{
+    error::CoordinationError,
     local_client::{CallerClient, WatchEnd},
     queue_entry::Queue,
-    refusal::Refusal,
 };
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
@@ -32,7 +32,7 @@ impl End {
     /// The end after a failed read. As in etcd, the client does not learn why the read was refused.
     /// It does when it calls `Leader`.
     fn of_read(status: &Status) -> Self {
-        Self::Failed(if status.code() == Code::Unknown { Refusal::ObserveClosed.into() } else { status.clone() })
+        Self::Failed(if status.code() == Code::Unknown { CoordinationError::ObserveClosed.into() } else { status.clone() })
     }
 }
 
@@ -40,7 +40,7 @@ impl End {
 fn restart_or_end(end: WatchEnd) -> Result<(), End> {
     match end {
         WatchEnd::Compacted => Ok(()),
-        WatchEnd::Refused => Err(End::Failed(Refusal::ObserveClosed.into())),
+        WatchEnd::Refused => Err(End::Failed(CoordinationError::ObserveClosed.into())),
         WatchEnd::Stopped => Err(End::Failed(ApiError::Stopped.into())),
     }
 }

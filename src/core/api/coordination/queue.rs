@@ -8,9 +8,9 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{
+    error::CoordinationError,
     local_client::{CallerClient, TxnResult, WatchEnd},
     queue_entry::{Queue, QueueEntry, get, resign},
-    refusal::Refusal,
 };
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
@@ -74,7 +74,7 @@ async fn wait_for_deletion(client: &CallerClient, key: Bytes, revision: i64) -> 
     };
     match deletion.await {
         Ok(()) | Err(WatchEnd::Compacted) => Ok(()),
-        Err(WatchEnd::Refused) => Err(Refusal::LostWatcher.into()),
+        Err(WatchEnd::Refused) => Err(CoordinationError::LostWatcher.into()),
         Err(WatchEnd::Stopped) => Err(ApiError::Stopped.into()),
     }
 }

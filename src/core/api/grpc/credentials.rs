@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::error::ApiError;
 use crate::{
-    listener::{connection_info::ConnectionInfo, connections::Usage},
+    listener::{connection_info::ConnectionInfo, connections::ConnectionUsage},
     security::{
         tls::PeerCertificate,
         users::{Caller, Source},
@@ -95,7 +95,7 @@ impl RequestCredentials {
     }
 
     /// What the client uses over its connection. `None` for calls inside this process.
-    pub fn usage(&self) -> Option<&Arc<Usage>> {
+    pub fn usage(&self) -> Option<&Arc<ConnectionUsage>> {
         self.connection.as_ref().map(|connection| &connection.usage)
     }
 

@@ -6,7 +6,7 @@ use tonic::{Code, Status};
 use crate::server::{ServerHandle, Unavailable, login::LoginError};
 use quorate_state::{
     apply::Reply,
-    refusal::{AuthRefusal, MigrationRefusal, QuotaRefusal, Refusal},
+    refusal::{AuthRefusal, MigrationRefusal, PrefixQuotaRefusal, Refusal},
 };
 use quorate_storage::backend::BackendError;
 
@@ -83,7 +83,7 @@ pub enum ApiError {
     Receiving,
     DowngradeInProgress,
     TooManyDamaged,
-    Quota(QuotaRefusal),
+    Quota(PrefixQuotaRefusal),
     Migration(MigrationRefusal),
 }
 
@@ -298,20 +298,22 @@ impl From<Refusal> for ApiError {
     }
 }
 
-const fn quota_code_and_text(refusal: QuotaRefusal) -> (Code, &'static str) {
+const fn quota_code_and_text(refusal: PrefixQuotaRefusal) -> (Code, &'static str) {
     match refusal {
-        QuotaRefusal::TooManyKeys => {
+        PrefixQuotaRefusal::TooManyKeys => {
             (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many keys; see `quorate quota list`")
         }
-        QuotaRefusal::TooManyBytes => {
+        PrefixQuotaRefusal::TooManyBytes => {
             (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many bytes; see `quorate quota list`")
         }
-        QuotaRefusal::BelowUsage => {
+        PrefixQuotaRefusal::BelowUsage => {
             (Code::FailedPrecondition, "quorate: the prefix uses more than this quota; see `quorate du PREFIX`")
         }
-        QuotaRefusal::UnknownPrefix => (Code::NotFound, "quorate: no key has this prefix; check it, or put a key first"),
-        QuotaRefusal::NotFound => (Code::NotFound, "quorate: this prefix has no quota; see `quorate quota list`"),
-        QuotaRefusal::Invalid => (Code::InvalidArgument, "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes"),
+        PrefixQuotaRefusal::UnknownPrefix => (Code::NotFound, "quorate: no key has this prefix; check it, or put a key first"),
+        PrefixQuotaRefusal::NotFound => (Code::NotFound, "quorate: this prefix has no quota; see `quorate quota list`"),
+        PrefixQuotaRefusal::Invalid => {
+            (Code::InvalidArgument, "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes")
+        }
     }
 }
 

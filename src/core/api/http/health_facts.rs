@@ -145,7 +145,7 @@ impl ServerHealth {
         let sizes = server.flush().disk_sizes();
         metrics.db_size.set(sizes.allocated.cast_signed());
         metrics.db_size_in_use.set(sizes.in_use.cast_signed());
-        metrics.db_open_read_transactions.set(server.store().backend().state().durable.open_snapshots() as i64);
+        metrics.db_open_read_transactions.set(server.store().backend().state().durable.open_readers() as i64);
         metrics.quota_used.set((server.quota_used() * 100.0) as i64);
         metrics.disk_usable.set(server.flush().usable_bytes().try_into().unwrap_or(i64::MAX));
         metrics.quota_backend_bytes.set(server.limits().quota_bytes);

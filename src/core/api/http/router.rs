@@ -17,7 +17,7 @@ use http::{
 
 use super::log_level::LogLevelService;
 use crate::{
-    api::{json_gateway::Gateway, v2::KeysApi},
+    api::{json_gateway::JsonGateway, v2::KeysApi},
     listener::{
         accept::BoxError,
         http::{Body, HttpHandler, HttpService, failure},
@@ -30,7 +30,7 @@ use crate::{
 pub struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
-    pub gateway: Option<Gateway>,
+    pub gateway: Option<JsonGateway>,
     /// `None` in the same cases.
     pub keys: Option<Arc<KeysApi>>,
     /// `None` on the port for metrics.
@@ -48,7 +48,7 @@ where
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
-        } else if (request.headers().contains_key(UPGRADE) || keys.is_some() || Gateway::serves(request.uri().path()))
+        } else if (request.headers().contains_key(UPGRADE) || keys.is_some() || JsonGateway::serves(request.uri().path()))
             && !self.origins.allow(request.headers())
         {
             // Browsers send WebSockets and simple requests without asking first.
@@ -60,7 +60,7 @@ where
             log_level.answer(request).await
         } else {
             match self.gateway {
-                Some(gateway) if Gateway::serves(request.uri().path()) => gateway.answer(request).await,
+                Some(gateway) if JsonGateway::serves(request.uri().path()) => gateway.answer(request).await,
                 _ => self.endpoints.answer(&request.map(drop)).await,
             }
         };

@@ -31,7 +31,7 @@ use super::{
 use crate::{
     listener::{
         accept::BoxError,
-        connections::{UnreadCharge, Usage},
+        connections::{ConnectionUsage, UnreadCharge},
     },
     message_json::{MessageType, Style},
 };
@@ -46,7 +46,7 @@ pub struct LargeResponse<B> {
     /// The rest of the response.
     rest: B,
     /// The connection of the client, and what the response takes there.
-    usage: Option<Arc<Usage>>,
+    usage: Option<Arc<ConnectionUsage>>,
     unread: Option<UnreadCharge>,
     /// Other tasks run between two pieces.
     must_yield: bool,
@@ -132,7 +132,7 @@ impl Level {
 
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
-    pub fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<Usage>>) -> Self {
+    pub fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<ConnectionUsage>>) -> Self {
         let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
         Self { levels: vec![Level::new(kind, first)], rest, usage, unread, must_yield: false }
     }

@@ -71,7 +71,7 @@ const GRPC_CONTENT_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-con
 
 /// Serves the client API as JSON.
 #[derive(Clone)]
-pub struct Gateway {
+pub struct JsonGateway {
     inner: Arc<Inner>,
 }
 
@@ -83,7 +83,7 @@ struct Inner {
     json_bytes_max: usize,
 }
 
-impl Gateway {
+impl JsonGateway {
     pub fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
         let request_bytes_max = grpc.server.limits().request_bytes_max + limits::GRPC_OVERHEAD_BYTES;
         let json_bytes_max = JSON_EXPANSION_MAX * request_bytes_max;

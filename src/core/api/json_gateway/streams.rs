@@ -20,7 +20,7 @@ use tokio::{
 use tonic::Status;
 
 use super::{
-    Gateway,
+    JsonGateway,
     errors::stream_error_line,
     metadata,
     requests::{self, JsonMessages},
@@ -38,7 +38,7 @@ use crate::{
     message_json::{MessageType, Style},
 };
 
-impl Gateway {
+impl JsonGateway {
     /// Calls a method that returns a stream.
     pub(super) async fn stream<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
     where

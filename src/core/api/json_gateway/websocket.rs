@@ -48,11 +48,11 @@ use tokio_tungstenite::{
 };
 use tokio_util::io::InspectReader;
 
-use super::Gateway;
+use super::JsonGateway;
 use crate::listener::{
     accept::BoxError,
     connection_info::ConnectionInfo,
-    connections::Usage,
+    connections::ConnectionUsage,
     http::{Body, failure},
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
@@ -77,7 +77,7 @@ pub fn is_requested(headers: &HeaderMap) -> bool {
     headers.get(UPGRADE).is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
-impl Gateway {
+impl JsonGateway {
     /// Accepts a WebSocket. The call begins when the connection has changed to its protocol.
     pub(super) fn open_websocket(self, mut head: Parts) -> Response<Body> {
         let connection = head.extensions.get::<Arc<ConnectionInfo>>().cloned();
@@ -110,7 +110,7 @@ impl Gateway {
         response
     }
 
-    async fn serve_websocket(self, upgraded: Upgraded, head: Parts, usage: &Arc<Usage>) -> Result<(), BoxError> {
+    async fn serve_websocket(self, upgraded: Upgraded, head: Parts, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
         let bytes_max = Some(self.inner.json_bytes_max);
         let config = WebSocketConfig::default()
             .max_message_size(bytes_max)
@@ -192,7 +192,7 @@ impl Messages {
 
 /// Sends each line of a response as a message, and the pieces of a long line as separate frames. The
 /// last line may have no line break.
-async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage: &Arc<Usage>) -> Result<(), BoxError> {
+async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
     let mut kind = Data::Text;
     // The newest piece, if its line may continue.
     let mut held: Option<Bytes> = None;
@@ -222,7 +222,7 @@ async fn send(
     mut kind: Data,
     is_last: bool,
     sink: &mut SplitSink<Socket, Message>,
-    usage: &Arc<Usage>,
+    usage: &Arc<ConnectionUsage>,
 ) -> Result<(), BoxError> {
     let mut unread = usage.count_unread(data.clone());
     loop {

@@ -17,7 +17,7 @@ use tonic::Status;
 
 use crate::{
     api::grpc::{blocking::run_blocking, error::read_fault},
-    listener::connections::{UnreadCharge, Usage},
+    listener::connections::{ConnectionUsage, UnreadCharge},
     server::{PinnedRecords, ServerHandle},
 };
 
@@ -43,7 +43,7 @@ type Part = (Result<Bytes, Status>, Option<UnreadCharge>);
 
 impl RangeParts {
     /// Starts to read records that take `bytes` in the response, for a client that uses `usage`.
-    pub fn send(server: ServerHandle, usage: Option<&Arc<Usage>>, records: PinnedRecords, bytes: usize) -> Self {
+    pub fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
         let (sender, parts) = mpsc::channel(1);
         tokio::spawn(send_parts(server, usage.cloned(), records, bytes, sender));
         Self { bytes_left: bytes, parts }
@@ -71,7 +71,7 @@ impl RangeParts {
 
 async fn send_parts(
     server: ServerHandle,
-    usage: Option<Arc<Usage>>,
+    usage: Option<Arc<ConnectionUsage>>,
     mut records: PinnedRecords,
     bytes: usize,
     parts: mpsc::Sender<Part>,

@@ -10,8 +10,8 @@ use tonic::Status;
 
 use crate::{
     api::{
+        extensions::check_upgraded,
         grpc::{audited, credentials::RequestCredentials, error::ApiError, header},
-        storage::check_upgraded,
     },
     security::audit::Change,
     server::ServerHandle,

@@ -50,7 +50,7 @@ use super::grpc::{
 };
 use crate::{
     clock, limits,
-    listener::connections::Usage,
+    listener::connections::ConnectionUsage,
     server::watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
     watch::{Filters, Rejection, WatchSpec},
 };
@@ -243,7 +243,7 @@ struct ResponseStream {
     /// Remaining fragments of the current response.
     pieces: VecDeque<WatchMessage>,
     task: AbortHandle,
-    usage: Option<Arc<Usage>>,
+    usage: Option<Arc<ConnectionUsage>>,
     pause: Option<Pin<Box<Sleep>>>,
 }
 

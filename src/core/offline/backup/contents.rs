@@ -5,23 +5,23 @@ use std::{collections::HashMap, fs::File, path::Path};
 use bytes::Bytes;
 use quorate_proto::migration::{Position, Record, Users};
 
-use super::{SnapshotError, at, open};
+use super::{BackupError, at, open};
 use quorate_state::etcd::{FileHash, attached_keys, compact_revision, for_each_record, hash_kv_of_file, leases, users};
 use quorate_storage::{bbolt::Database, revision::Revision};
 
 /// A complete snapshot. Only the pages on the way to a record are in memory.
-pub struct SnapshotContents {
+pub struct BackupContents {
     file: Database<File>,
     name: String,
 }
 
-impl SnapshotContents {
-    /// Opens a snapshot that [`IncomingSnapshot`](super::IncomingSnapshot) has written and checked.
+impl BackupContents {
+    /// Opens a snapshot that [`IncomingBackup`](super::IncomingBackup) has written and checked.
     /// The file can be removed then.
     ///
     /// # Errors
     /// If it is not etcd's.
-    pub fn open(path: &Path) -> Result<Self, SnapshotError> {
+    pub fn open(path: &Path) -> Result<Self, BackupError> {
         Ok(Self { file: open(path, false)?, name: path.display().to_string() })
     }
 
@@ -29,7 +29,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// If the file cannot be read or is damaged.
-    pub fn compact_revision(&self) -> Result<i64, SnapshotError> {
+    pub fn compact_revision(&self) -> Result<i64, BackupError> {
         compact_revision(&self.file).map_err(at(Path::new(&self.name)))
     }
 
@@ -37,7 +37,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// Like [`Self::compact_revision`].
-    pub fn users(&self) -> Result<Users, SnapshotError> {
+    pub fn users(&self) -> Result<Users, BackupError> {
         users(&self.file).map_err(at(Path::new(&self.name)))
     }
 
@@ -45,7 +45,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// Like [`Self::compact_revision`].
-    pub fn hash_kv(&self) -> Result<FileHash, SnapshotError> {
+    pub fn hash_kv(&self) -> Result<FileHash, BackupError> {
         hash_kv_of_file(&self.file, 0).map_err(at(Path::new(&self.name)))
     }
 
@@ -53,7 +53,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// Like [`Self::compact_revision`].
-    pub fn leases(&self) -> Result<HashMap<i64, i64>, SnapshotError> {
+    pub fn leases(&self) -> Result<HashMap<i64, i64>, BackupError> {
         leases(&self.file).map_err(at(Path::new(&self.name)))
     }
 
@@ -61,7 +61,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// Like [`Self::compact_revision`].
-    pub fn attached_keys(&self) -> Result<HashMap<Bytes, i64>, SnapshotError> {
+    pub fn attached_keys(&self) -> Result<HashMap<Bytes, i64>, BackupError> {
         attached_keys(&self.file).map_err(at(Path::new(&self.name)))
     }
 
@@ -69,7 +69,7 @@ impl SnapshotContents {
     ///
     /// # Errors
     /// Like [`Self::compact_revision`].
-    pub fn records(&self, mut each: impl FnMut(Position, &[u8], &[u8]) -> bool) -> Result<(), SnapshotError> {
+    pub fn records(&self, mut each: impl FnMut(Position, &[u8], &[u8]) -> bool) -> Result<(), BackupError> {
         let each = |Revision { main, sub }, key: &[u8], value: &[u8]| each(Position { main, sub }, key, value);
         for_each_record(&self.file, each).map_err(at(Path::new(&self.name)))
     }

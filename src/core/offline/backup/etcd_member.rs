@@ -14,7 +14,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
-use super::{SnapshotError, at, open};
+use super::{BackupError, at, open};
 use crate::offline::recovery::{DataPaths, replay::Replay};
 use quorate_raft::{AppliedState, LogEntry, LogKind};
 use quorate_state::{
@@ -63,7 +63,7 @@ impl EtcdMember {
     ///
     /// # Errors
     /// If a server uses it, or it is damaged.
-    pub fn open(source: &Source) -> Result<Self, SnapshotError> {
+    pub fn open(source: &Source) -> Result<Self, BackupError> {
         match source {
             Source::Snapshot { path, skip_hash_check } => {
                 let (database, position) = (open(path, !skip_hash_check)?, FilePosition::default());
@@ -73,11 +73,11 @@ impl EtcdMember {
         }
     }
 
-    fn open_dir(paths: &DataPaths) -> Result<Self, SnapshotError> {
+    fn open_dir(paths: &DataPaths) -> Result<Self, BackupError> {
         let snap = paths.data_dir.join("member/snap");
         let wal = paths.wal_dir.clone().unwrap_or_else(|| paths.data_dir.join("member/wal"));
         if !snap.join("db").exists() {
-            return Err(SnapshotError::NoEtcdMember { path: paths.data_dir.display().to_string() });
+            return Err(BackupError::NoEtcdMember { path: paths.data_dir.display().to_string() });
         }
         let (mut database, mut position) = open_database(&snap.join("db"))?;
         let log = read_etcd_log(&wal, position.index)?;
@@ -94,7 +94,7 @@ impl EtcdMember {
     ///
     /// # Errors
     /// If an entry cannot be applied.
-    pub fn replay(self, state: Arc<Lmdb>) -> Result<i64, SnapshotError> {
+    pub fn replay(self, state: Arc<Lmdb>) -> Result<i64, BackupError> {
         let FilePosition { index, term } = self.position;
         let applied = encode_applied(&AppliedState { index, term, ..AppliedState::default() });
         state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;
@@ -105,7 +105,7 @@ impl EtcdMember {
     }
 }
 
-fn open_database(path: &Path) -> Result<(Database<File>, FilePosition), SnapshotError> {
+fn open_database(path: &Path) -> Result<(Database<File>, FilePosition), BackupError> {
     let database = open(path, false)?;
     let position = position_of_file(&database).map_err(at(path))?;
     Ok((database, position))
@@ -113,9 +113,9 @@ fn open_database(path: &Path) -> Result<(Database<File>, FilePosition), Snapshot
 
 /// Converts an entry. Changes of membership and of members' attributes have no effect, since the
 /// new cluster has other members.
-fn to_log_entry(entry: EtcdEntry) -> Result<LogEntry, SnapshotError> {
+fn to_log_entry(entry: EtcdEntry) -> Result<LogEntry, BackupError> {
     let EtcdEntry { kind, term, index, data } = entry;
-    let data = if kind == 0 { request(data).ok_or(SnapshotError::UnknownEntry { index })? } else { Bytes::new() };
+    let data = if kind == 0 { request(data).ok_or(BackupError::UnknownEntry { index })? } else { Bytes::new() };
     Ok(LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() })
 }
 

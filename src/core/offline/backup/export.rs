@@ -16,7 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{SnapshotError, at, io_at, open};
+use super::{BackupError, at, io_at, open};
 use crate::offline::{
     new_cluster::NewCluster,
     recovery::{DataPaths, disk_space, survivor::Survivor},
@@ -43,8 +43,8 @@ pub enum Export {
 /// Creates the data directory.
 ///
 /// # Errors
-/// See [`SnapshotError`]. etcd does not start on the directory of an interrupted export.
-pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), SnapshotError> {
+/// See [`BackupError`]. etcd does not start on the directory of an interrupted export.
+pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), BackupError> {
     let part = begin(data_dir)?;
     if let Err(error) = fill(&part, from, cluster) {
         // What is left is removed by the next attempt.
@@ -56,7 +56,7 @@ pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<()
     sync(data_dir)
 }
 
-fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), SnapshotError> {
+fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), BackupError> {
     let database = part.join("snap/db");
     match from {
         Export::Snapshot(path) => {
@@ -82,7 +82,7 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), Snapshot
 }
 
 /// Creates `member.part` with its folders, and removes that of an interrupted attempt.
-fn begin(data_dir: &Path) -> Result<PathBuf, SnapshotError> {
+fn begin(data_dir: &Path) -> Result<PathBuf, BackupError> {
     let part = data_dir.join("member.part");
     if part.exists() {
         fs::remove_dir_all(&part).map_err(io_at(&part))?;
@@ -108,7 +108,7 @@ fn write_database(
     path: &Path,
     cluster: &NewCluster,
     fill: impl Fn(&mut dyn Buckets) -> Result<(), EtcdFileError>,
-) -> Result<(), SnapshotError> {
+) -> Result<(), BackupError> {
     let fill = |file: &mut dyn Buckets| {
         let mut file = ForNewCluster::new(file, &cluster.members);
         fill(&mut file)?;
@@ -119,7 +119,7 @@ fn write_database(
     create_file(path, |file| write(file, bytes, fill))
 }
 
-fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>) -> Result<(), SnapshotError> {
+fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>) -> Result<(), BackupError> {
     let create = || {
         let mut file = BufWriter::new(File::create(path)?);
         fill(&mut file)?;
@@ -130,6 +130,6 @@ fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), Etcd
     create().map_err(at(path))
 }
 
-fn sync(folder: &Path) -> Result<(), SnapshotError> {
+fn sync(folder: &Path) -> Result<(), BackupError> {
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(io_at(folder))
 }

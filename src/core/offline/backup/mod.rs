@@ -25,11 +25,11 @@ use rustix::{
     io::Errno,
 };
 
-pub use contents::{SnapshotContents, position, record};
+pub use contents::{BackupContents, position, record};
 pub use etcd_member::Source;
 pub use export::{Export, export};
 pub use restore::{Restore, restore};
-pub use save::IncomingSnapshot;
+pub use save::IncomingBackup;
 pub use storage_version::{VersionChange, set_storage_version};
 
 use super::recovery::RecoveryError;
@@ -46,7 +46,7 @@ pub use quorate_state::etcd::{FileHash, FileStatus};
 
 /// Why a snapshot or a directory cannot be read or written.
 #[derive(Debug, thiserror::Error)]
-pub enum SnapshotError {
+pub enum BackupError {
     #[error("{path}: {source}")]
     Io { path: String, source: io::Error },
     #[error("{path} cannot be used: {source}")]
@@ -83,27 +83,27 @@ pub enum SnapshotError {
 }
 
 /// Names the file in the error of an operation on it.
-fn io_at(path: &Path) -> impl Fn(io::Error) -> SnapshotError {
-    move |source| SnapshotError::Io { path: path.display().to_string(), source }
+fn io_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
+    move |source| BackupError::Io { path: path.display().to_string(), source }
 }
 
 /// Names the file in an error about its contents.
-fn at<E: Into<EtcdFileError>>(path: &Path) -> impl Fn(E) -> SnapshotError {
+fn at<E: Into<EtcdFileError>>(path: &Path) -> impl Fn(E) -> BackupError {
     move |error| match error.into() {
         EtcdFileError::File(BboltError::Io(source)) => io_at(path)(source),
-        EtcdFileError::File(BboltError::NoDigest) => SnapshotError::NoDigest { path: path.display().to_string() },
+        EtcdFileError::File(BboltError::NoDigest) => BackupError::NoDigest { path: path.display().to_string() },
         EtcdFileError::Backend(error) => error.into(),
-        source => SnapshotError::File { path: path.display().to_string(), source },
+        source => BackupError::File { path: path.display().to_string(), source },
     }
 }
 
 /// Opens a file. With `check_digest`, it must have a correct SHA-256. No etcd can use the file at
 /// the same time.
-fn open(path: &Path, check_digest: bool) -> Result<Database<File>, SnapshotError> {
+fn open(path: &Path, check_digest: bool) -> Result<Database<File>, BackupError> {
     let file = File::open(path).map_err(io_at(path))?;
     match flock(&file, FlockOperation::NonBlockingLockShared) {
         Ok(()) => {}
-        Err(Errno::WOULDBLOCK) => return Err(SnapshotError::InUse { path: path.display().to_string() }),
+        Err(Errno::WOULDBLOCK) => return Err(BackupError::InUse { path: path.display().to_string() }),
         Err(error) => return Err(io_at(path)(error.into())),
     }
     if check_digest {
@@ -115,7 +115,7 @@ fn open(path: &Path, check_digest: bool) -> Result<Database<File>, SnapshotError
 }
 
 /// Opens a snapshot and checks its SHA-256, or opens the database of a member, which has none.
-fn open_any(path: &Path) -> Result<Database<File>, SnapshotError> {
+fn open_any(path: &Path) -> Result<Database<File>, BackupError> {
     open(path, digest::has_digest(path.metadata().map_err(io_at(path))?.len()))
 }
 
@@ -123,7 +123,7 @@ fn open_any(path: &Path) -> Result<Database<File>, SnapshotError> {
 ///
 /// # Errors
 /// If the file cannot be read or is damaged.
-pub fn status(path: &Path) -> Result<FileStatus, SnapshotError> {
+pub fn status(path: &Path) -> Result<FileStatus, BackupError> {
     status_of_file(&open_any(path)?).map_err(at(path))
 }
 
@@ -131,6 +131,6 @@ pub fn status(path: &Path) -> Result<FileStatus, SnapshotError> {
 ///
 /// # Errors
 /// If the file cannot be read or is damaged, or has no such revision.
-pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, SnapshotError> {
+pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, BackupError> {
     hash_kv_of_file(&open_any(path)?, revision).map_err(at(path))
 }

@@ -12,7 +12,7 @@
 use std::{fs::File, sync::Arc};
 
 use super::{
-    SnapshotError, at,
+    BackupError, at,
     etcd_member::{EtcdMember, Source},
     io_at,
 };
@@ -44,10 +44,10 @@ pub struct Restore {
 /// are imported, and the size of the database.
 ///
 /// # Errors
-/// See [`SnapshotError`]. No server starts on an incomplete directory.
-pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i64, SnapshotError> {
+/// See [`BackupError`]. No server starts on an incomplete directory.
+pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i64, BackupError> {
     if (wanted.bump_revision != 0) != wanted.mark_compacted {
-        return Err(SnapshotError::BumpAlone);
+        return Err(BackupError::BumpAlone);
     }
     let etcd = EtcdMember::open(&wanted.from)?;
     let total = etcd.database.bytes();

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{SnapshotError, io_at};
+use super::{BackupError, io_at};
 use crate::offline::recovery::disk_space;
 use quorate_storage::{
     bbolt::digest::{DIGEST_BYTES, DigestWriter},
@@ -18,7 +18,7 @@ use quorate_storage::{
 };
 
 /// A snapshot that is being saved. Dropping it removes the temporary file.
-pub struct IncomingSnapshot {
+pub struct IncomingBackup {
     path: PathBuf,
     temporary: PathBuf,
     file: DigestWriter<File>,
@@ -27,12 +27,12 @@ pub struct IncomingSnapshot {
     writeback: Writeback,
 }
 
-impl IncomingSnapshot {
+impl IncomingBackup {
     /// Creates the temporary file. `expected` is the size of the snapshot in bytes.
     ///
     /// # Errors
     /// If the file cannot be created, or there is not enough space.
-    pub fn create(path: &Path, expected: u64) -> Result<Self, SnapshotError> {
+    pub fn create(path: &Path, expected: u64) -> Result<Self, BackupError> {
         let mut temporary = path.as_os_str().to_owned();
         temporary.push(".part");
         let temporary = PathBuf::from(temporary);
@@ -45,7 +45,7 @@ impl IncomingSnapshot {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, piece: &[u8]) -> Result<(), SnapshotError> {
+    pub fn add(&mut self, piece: &[u8]) -> Result<(), BackupError> {
         self.file.write_all(&self.last).map_err(io_at(&self.temporary))?;
         self.writeback.start(self.file.get_mut());
         piece.clone_into(&mut self.last);
@@ -56,12 +56,12 @@ impl IncomingSnapshot {
     ///
     /// # Errors
     /// If the snapshot is not complete, or the file cannot be written.
-    pub fn finish(mut self) -> Result<(), SnapshotError> {
+    pub fn finish(mut self) -> Result<(), BackupError> {
         if self.last.len() != DIGEST_BYTES {
-            return Err(SnapshotError::Unfinished);
+            return Err(BackupError::Unfinished);
         }
         if self.last != self.file.digest() {
-            return Err(SnapshotError::DamagedOnWay);
+            return Err(BackupError::DamagedOnWay);
         }
         let file = self.file.get_mut();
         file.write_all(&self.last).and_then(|()| file.sync_all()).map_err(io_at(&self.temporary))?;
@@ -87,7 +87,7 @@ fn has_name(file: &File, path: &Path) -> bool {
     matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
 }
 
-impl Drop for IncomingSnapshot {
+impl Drop for IncomingBackup {
     fn drop(&mut self) {
         if has_name(self.file.get_mut(), &self.temporary) {
             // If it stays, the next attempt uses it again.
@@ -107,8 +107,8 @@ mod tests {
     fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("snapshot.db");
-        let _first = IncomingSnapshot::create(&path, 44).unwrap();
-        assert!(IncomingSnapshot::create(&path, 44).is_err());
+        let _first = IncomingBackup::create(&path, 44).unwrap();
+        assert!(IncomingBackup::create(&path, 44).is_err());
     }
 
     #[test]
@@ -116,18 +116,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("snapshot.db");
         let save = |pieces: &[&[u8]]| {
-            let mut incoming = IncomingSnapshot::create(&path, 44).unwrap();
+            let mut incoming = IncomingBackup::create(&path, 44).unwrap();
             pieces.iter().for_each(|piece| incoming.add(piece).unwrap());
             incoming.finish()
         };
         let sum = digest(&SHA256, b"first second");
-        assert!(matches!(save(&[b"first ", b"second"]), Err(SnapshotError::Unfinished)));
-        assert!(matches!(save(&[b"first ", b"Second", sum.as_ref()]), Err(SnapshotError::DamagedOnWay)));
+        assert!(matches!(save(&[b"first ", b"second"]), Err(BackupError::Unfinished)));
+        assert!(matches!(save(&[b"first ", b"Second", sum.as_ref()]), Err(BackupError::DamagedOnWay)));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
         save(&[b"first ", b"second", sum.as_ref()]).unwrap();
         assert_eq!(fs::read(&path).unwrap(), [b"first second", sum.as_ref()].concat());
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
-        let error = IncomingSnapshot::create(&path, u64::MAX).err().unwrap();
-        assert!(matches!(error, SnapshotError::Recovery(RecoveryError::NoSpace { .. })), "{error}");
+        let error = IncomingBackup::create(&path, u64::MAX).err().unwrap();
+        assert!(matches!(error, BackupError::Recovery(RecoveryError::NoSpace { .. })), "{error}");
     }
 }

@@ -11,7 +11,7 @@ use std::{
     path::Path,
 };
 
-use super::{SnapshotError, at, io_at, open};
+use super::{BackupError, at, io_at, open};
 use crate::offline::recovery::disk_space;
 use quorate_state::etcd::EtcdFileError;
 use quorate_storage::{
@@ -37,7 +37,7 @@ pub enum VersionChange {
 ///
 /// # Errors
 /// If the directory is in use or damaged. Without `force`, also if it is older than 3.5.
-pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Result<VersionChange, SnapshotError> {
+pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Result<VersionChange, BackupError> {
     if data_dir::is_used(dir) {
         return Ok(VersionChange::NotNeeded);
     }
@@ -46,7 +46,7 @@ pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Re
     let mut meta = meta_rows(&database).map_err(at(&path))?;
     let old = meta.remove(VERSION);
     if old.is_none() && !meta.contains_key(&b"term"[..]) && !force {
-        return Err(SnapshotError::NoStorageVersion { path: path.display().to_string() });
+        return Err(BackupError::NoStorageVersion { path: path.display().to_string() });
     }
     if old.as_deref() == version.map(str::as_bytes) {
         return Ok(VersionChange::UpToDate);

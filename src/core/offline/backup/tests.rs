@@ -10,7 +10,7 @@ use std::{
 use flate2::read::GzDecoder;
 use serde_json::Value;
 
-use super::{Export, Restore, SnapshotError, Source, export, hash_kv, restore, status};
+use super::{BackupError, Export, Restore, Source, export, hash_kv, restore, status};
 use crate::{
     config::InitialMember,
     offline::{new_cluster::NewCluster, recovery::DataPaths},
@@ -87,7 +87,7 @@ fn bumped_revision_needs_compacted_history() {
     let root = tempfile::tempdir().unwrap();
     snapshot(root.path());
     let alone = Restore { bump_revision: 1000, ..of_three(root.path(), "m1") };
-    assert!(matches!(restore(&alone, &mut |_, _| {}), Err(SnapshotError::BumpAlone)));
+    assert!(matches!(restore(&alone, &mut |_, _| {}), Err(BackupError::BumpAlone)));
     let both = Restore { mark_compacted: true, ..alone };
     assert_eq!(restore(&both, &mut |_, _| {}).unwrap(), 1068);
     let state = DataDir::open(&both.to.data_dir, None).unwrap().open_state().unwrap();
@@ -127,7 +127,7 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
     fs::write(&path, &good).unwrap();
     restore(&wanted, &mut |_, _| {}).unwrap();
     let again = restore(&wanted, &mut |_, _| {}).unwrap_err();
-    assert!(matches!(again, SnapshotError::DataDir(DataDirError::NotEmpty { .. })), "{again}");
+    assert!(matches!(again, BackupError::DataDir(DataDirError::NotEmpty { .. })), "{again}");
     assert_eq!(status(&path).unwrap().keys, 15);
 }
 
@@ -200,5 +200,5 @@ fn interrupted_export_begins_anew() {
     let names: Vec<_> = fs::read_dir(&to).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(names, ["member"]);
     let again = export(&from, &cluster, &to).unwrap_err();
-    assert!(matches!(again, SnapshotError::DataDir(DataDirError::NotEmpty { .. })), "{again}");
+    assert!(matches!(again, BackupError::DataDir(DataDirError::NotEmpty { .. })), "{again}");
 }

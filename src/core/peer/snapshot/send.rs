@@ -172,7 +172,7 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 /// Connects, opens the snapshot, and sends it in as many attempts as needed.
 async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::Message) -> Outcome {
     let busy = Busy(Arc::clone(&peer.is_sending_snapshot));
-    let Dialled { mut client, .. } = dial(&peer.urls(), &peer.caller, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
+    let Dialled { mut client, .. } = dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
     let mut reading = ReaderThread::start(source, message, busy)?;
     let header = reading.header().await?;
     let mut pause = RETRY_PAUSE_MIN;
@@ -193,7 +193,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             }
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
-            match dial(&peer.urls(), &peer.caller, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await {
+            match dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await {
                 Ok(dialled) => break dialled.client,
                 Err(error) if error.is_refusal() => return Err(error.into()),
                 Err(error) => debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot continue a snapshot yet"),

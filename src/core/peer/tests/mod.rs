@@ -19,7 +19,7 @@ use tokio::{net::TcpListener, runtime::Handle, sync::oneshot, task::JoinHandle};
 
 use super::{
     AcceptLimits, Block, Directories, DirectoryIds, DirectoryMismatch, Ids, Inbound, LeaderFuture, OpenSnapshot, Outbox,
-    PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource, SnapshotTransferEvent, Transport, dial::Caller,
+    PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource, SnapshotTransferEvent, Transport, dial::Dialer,
     message_type as kind, serve,
 };
 
@@ -266,8 +266,8 @@ impl SnapshotReader for Reader {
 }
 
 /// A member that calls others but has no listener.
-fn caller(ids: Ids) -> Caller {
-    Caller {
+fn caller(ids: Ids) -> Dialer {
+    Dialer {
         ids,
         attempt_timeout: super::limits::ATTEMPT_TIMEOUT_MIN,
         tls: None,

@@ -111,7 +111,7 @@ impl Peer for UnresponsivePeer {
         Err(Status::unimplemented("deaf"))
     }
 
-    async fn reach_me_at(&self, _: Request<wire::Caller>) -> Result<Response<wire::MovedMembers>, Status> {
+    async fn reach_me_at(&self, _: Request<wire::Dialer>) -> Result<Response<wire::MovedMembers>, Status> {
         Ok(Response::new(wire::MovedMembers::default()))
     }
 

@@ -11,7 +11,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, OpReply, Reply, TxnReply},
     auth::AuthCommand,
-    quota::QuotaChange,
+    prefix_quota::PrefixQuotaChange,
     tree::{TreeReply, TreeWrite, path},
 };
 
@@ -111,7 +111,7 @@ impl Change {
             Command::MemberUpdate(update) => {
                 Self::of("member update", format!("{:x}", update.id)).detail(update.peer_ur_ls.join(","))
             }
-            Command::Quota(QuotaChange { quota, .. }) => Self::of("quota", quota.prefix.escape_ascii().to_string())
+            Command::Quota(PrefixQuotaChange { quota, .. }) => Self::of("quota", quota.prefix.escape_ascii().to_string())
                 .detail(format!("keys {}, bytes {}", quota.keys_max, quota.bytes_max)),
             Command::Downgrade(request) if request.enabled => Self::of("downgrade enable", request.ver.clone()),
             Command::Downgrade(_) => Self::plain("downgrade cancel"),

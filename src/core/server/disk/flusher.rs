@@ -293,7 +293,7 @@ impl Flusher {
         // A step needs new pages before it frees the old ones.
         let free = || self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
         let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize).min(DEFRAGMENT_STEP_BYTES);
-        while durable.grown_under_snapshot() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
+        while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
             if !self.woken.is_empty() || self.clock.now() >= until {
                 return Ok(true);
             }
@@ -308,7 +308,7 @@ impl Flusher {
         self.signal.set_disk_sizes(sizes);
         // Deletes add rows to the index, copy its pages, and add records.
         let for_deletes = 2 * durable.index_bytes()?;
-        let reusable = if durable.grown_under_snapshot() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        let reusable = if durable.grown_under_reader() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
         self.signal.shared.usable.store(
             self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable).saturating_sub(for_deletes)),
             Ordering::Relaxed,
@@ -405,7 +405,7 @@ impl Flusher {
 
     /// Whether the file has grown so much under open snapshots that less must be written.
     fn is_growing(&self) -> bool {
-        self.backend.state().durable.grown_under_snapshot() > self.signal.disk_sizes().allocated / GROWTH_PART
+        self.backend.state().durable.grown_under_reader() > self.signal.disk_sizes().allocated / GROWTH_PART
     }
 
     /// Closes the active generation if there is anything to write, and returns the slice to sweep

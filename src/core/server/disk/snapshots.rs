@@ -55,17 +55,17 @@ impl SnapshotSource for BackendSnapshotSource {
     }
 
     fn may_stay_open(&self) -> Result<(), String> {
-        Quota { durable: Arc::clone(&self.backend.state().durable), bytes: self.quota_bytes }.check()
+        SpaceQuota { durable: Arc::clone(&self.backend.state().durable), bytes: self.quota_bytes }.check()
     }
 }
 
 /// The state file and its largest size.
-struct Quota {
+struct SpaceQuota {
     durable: Arc<dyn Durable>,
     bytes: i64,
 }
 
-impl Quota {
+impl SpaceQuota {
     /// Returns an error when the transfer must end because the file has become too large.
     ///
     /// The file grows only when it has no unused pages left. So a transfer always succeeds if less is
@@ -73,7 +73,7 @@ impl Quota {
     fn check(&self) -> Result<(), String> {
         let Ok(quota) = u64::try_from(self.bytes) else { return Ok(()) };
         let allocated = self.durable.sizes().map_err(|error| error.to_string())?.allocated;
-        let grown = self.durable.grown_under_snapshot();
+        let grown = self.durable.grown_under_reader();
         if grown == 0 || allocated <= quota {
             return Ok(());
         }

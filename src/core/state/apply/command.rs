@@ -23,9 +23,9 @@ use quorate_proto::{
 
 use super::super::{
     auth::{AuthCommand, Author},
-    quota::QuotaChange,
     tree::TreeWrite,
 };
+use crate::prefix_quota::PrefixQuotaChange;
 
 /// A replicated command with its origin.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,7 +60,7 @@ pub enum Command {
     Migration(Step),
     /// A write of the HTTP keys API.
     Tree(Box<TreeWrite>),
-    Quota(QuotaChange),
+    Quota(PrefixQuotaChange),
     Downgrade(DowngradeInfoSetRequest),
 }
 

@@ -11,12 +11,12 @@ use super::{
         lease::Lessor,
         membership::Membership,
         mvcc::MvccStore,
-        quota::{PlannedWrites, Quotas},
         refusal::Refusal,
     },
     command::Command,
     migration::Migration,
 };
+use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
 use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
@@ -26,7 +26,7 @@ pub struct SharedState {
     pub lessor: Arc<RwLock<Lessor>>,
     pub members: Arc<RwLock<Membership>>,
     pub alarms: Arc<RwLock<Alarms>>,
-    pub quotas: Arc<RwLock<Quotas>>,
+    pub quotas: Arc<RwLock<PrefixQuotas>>,
     pub auth: Arc<SharedAuth>,
     pub migration: Arc<RwLock<Migration>>,
 }
@@ -83,7 +83,7 @@ impl SharedState {
             lessor: Arc::new(RwLock::new(Lessor::load(disk.as_ref())?)),
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
             alarms: Arc::new(RwLock::new(Alarms::load(disk.as_ref())?)),
-            quotas: Arc::new(RwLock::new(Quotas::load(disk.as_ref())?)),
+            quotas: Arc::new(RwLock::new(PrefixQuotas::load(disk.as_ref())?)),
             auth: Arc::new(SharedAuth::new(AuthStore::load(disk.as_ref())?)),
             migration: Arc::new(RwLock::new(Migration::load(disk.as_ref())?)),
             store: Arc::new(MvccStore::open(backend)?),
@@ -99,7 +99,7 @@ impl SharedState {
         let lessor = Lessor::load(disk.as_ref())?;
         let members = Membership::load(disk.as_ref())?;
         let alarms = Alarms::load(disk.as_ref())?;
-        let quotas = Quotas::load(disk.as_ref())?;
+        let quotas = PrefixQuotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
         let migration = Migration::load(disk.as_ref())?;
         // Users are replaced before keys. A read that was permitted by the old users and finds the

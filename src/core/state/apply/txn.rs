@@ -7,7 +7,6 @@ use super::{
     super::{
         lease::Lessor,
         mvcc::{MvccStore, RangeBudget, WriteTxn, WriterDisk},
-        quota::PlannedWrites,
         refusal::Refusal,
     },
     compare::Compares,
@@ -15,6 +14,7 @@ use super::{
     outcome::{OpReply, TxnReply},
     reads::Reads,
 };
+use crate::prefix_quota::PlannedWrites;
 use quorate_storage::backend::Result;
 
 /// The chosen branches: whether the compares of a transaction hold, followed by the same for each

@@ -22,7 +22,7 @@ const SAMPLES: i64 = 256;
 
 /// The usage of some keys.
 #[derive(Default)]
-pub struct Usage {
+pub struct UsageByPath {
     paths: BTreeMap<Bytes, PrefixUsage>,
     total: PrefixUsage,
     /// Small paths were dropped.
@@ -49,10 +49,10 @@ pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
 ///
 /// # Errors
 /// If the disk cannot be read.
-pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<Usage> {
+pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<UsageByPath> {
     let _pin = view.state().long.pin();
     let mut counter =
-        Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: Usage::default(), last_long_key: Bytes::new() };
+        Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: UsageByPath::default(), last_long_key: Bytes::new() };
     let is_inside = |key: &[u8]| end.map_or_else(|| key.starts_with(prefix), |end| key < end);
     let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
     let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);
@@ -81,7 +81,7 @@ pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, 
     Ok(counter.usage)
 }
 
-impl Usage {
+impl UsageByPath {
     /// Joins the usage of two parts.
     pub fn join(mut self, other: Self, prefix: Bytes) -> UsageResponse {
         other.paths.values().for_each(|path| self.add_to_path(path));
@@ -110,7 +110,7 @@ struct Counter<'a> {
     /// The usage of the last consecutive keys with the same path.
     run: PrefixUsage,
     start: &'a [u8],
-    usage: Usage,
+    usage: UsageByPath,
     last_long_key: Bytes,
 }
 

@@ -52,7 +52,7 @@ const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::
 pub struct Lmdb {
     env: Env<WithoutTls>,
     file: Arc<OpenFile>,
-    snapshots: Snapshots,
+    readers: Readers,
     packing: Mutex<Packing>,
     /// Present if commits are not synced.
     writeback: Option<Mutex<Writeback>>,
@@ -73,13 +73,13 @@ struct OpenFile {
 
 /// Tracks the oldest open snapshot. There is one `Arc` for each commit, with the file size after
 /// it. Each snapshot holds the `Arc` of the commit that it reads.
-struct Snapshots {
+struct Readers {
     newest: ArcSwap<u64>,
     /// Earlier commits that are still being read, oldest first.
     older: Mutex<Vec<Arc<u64>>>,
 }
 
-impl Snapshots {
+impl Readers {
     fn new(env: &Env<WithoutTls>) -> Self {
         Self { newest: ArcSwap::from_pointee(allocated(env)), older: Mutex::default() }
     }
@@ -146,7 +146,7 @@ impl Lmdb {
         let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, handle };
-        Ok(Self { snapshots: Snapshots::new(&env), file: Arc::new(file), packing: Mutex::default(), writeback: None, env })
+        Ok(Self { readers: Readers::new(&env), file: Arc::new(file), packing: Mutex::default(), writeback: None, env })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -229,7 +229,7 @@ impl Lmdb {
         if let Some(writeback) = &self.writeback {
             writeback.lock().start(&self.file.handle.0);
         }
-        self.snapshots.committed(allocated(&self.env));
+        self.readers.committed(allocated(&self.env));
         Ok(result)
     }
 
@@ -323,8 +323,8 @@ impl Durable for Lmdb {
         Ok(Sizes { allocated: allocated(&self.env), in_use })
     }
 
-    fn grown_under_snapshot(&self) -> u64 {
-        self.snapshots.oldest().map_or(0, |before| allocated(&self.env).saturating_sub(before))
+    fn grown_under_reader(&self) -> u64 {
+        self.readers.oldest().map_or(0, |before| allocated(&self.env).saturating_sub(before))
     }
 
     fn check_pages(&self) -> Result<()> {
@@ -340,8 +340,8 @@ impl Durable for Lmdb {
         Ok(index.leaf_pages as u64 * u64::from(index.page_size))
     }
 
-    fn open_snapshots(&self) -> usize {
-        self.snapshots.count()
+    fn open_readers(&self) -> usize {
+        self.readers.count()
     }
 }
 

@@ -107,7 +107,7 @@ pub trait Durable: Send + Sync + 'static {
     ///
     /// Until that snapshot is closed, commits cannot reuse freed pages, so the file grows by
     /// everything that they change.
-    fn grown_under_snapshot(&self) -> u64 {
+    fn grown_under_reader(&self) -> u64 {
         0
     }
     /// Checks the structure of the file, if there is one.
@@ -119,7 +119,7 @@ pub trait Durable: Send + Sync + 'static {
         Ok(0)
     }
     /// Returns the number of open snapshots, if they are counted.
-    fn open_snapshots(&self) -> usize {
+    fn open_readers(&self) -> usize {
         0
     }
 }

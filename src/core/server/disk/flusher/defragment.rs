@@ -45,7 +45,7 @@ impl Flusher {
     /// If the state is damaged, or it is unknown which file a restart uses. The member must stop.
     pub fn defragment_step(&self, bytes: usize) -> Result<bool> {
         let mut state = self.defragmenting.lock();
-        state.replaced.retain(|file| Arc::strong_count(file) > 1 || file.open_snapshots() > 0);
+        state.replaced.retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
         let Some((mut running, started)) = state.running.take() else { return Ok(false) };
         let stepped = if self.is_current(&running) { running.step(bytes) } else { Ok(true) };
         match stepped {

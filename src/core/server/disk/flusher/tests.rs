@@ -70,8 +70,8 @@ impl Durable for Hooked {
         self.disk.sizes()
     }
 
-    fn grown_under_snapshot(&self) -> u64 {
-        self.disk.grown_under_snapshot()
+    fn grown_under_reader(&self) -> u64 {
+        self.disk.grown_under_reader()
     }
 }
 
@@ -439,7 +439,7 @@ fn sweep_writes_each_page_about_once() {
     assert_eq!((slices, records(&world)), (2 * KEYS as usize / ROWS, KEYS));
     // Each commit also writes about a dozen other pages: branches, the list of free pages,
     // table roots.
-    let (grown, own) = (disk.grown_under_snapshot(), slices as u64 * 16 * 4096);
+    let (grown, own) = (disk.grown_under_reader(), slices as u64 * 16 * 4096);
     assert!(grown < before + own, "the file had {before} bytes, and {grown} were written");
 }
 
@@ -454,7 +454,7 @@ fn sweep_pauses_when_an_open_snapshot_makes_the_file_grow() {
     let snapshot = disk.read().unwrap();
     while flusher.flush(&mut on_disk).unwrap() {}
     assert!(world.sweep.slice(on_disk.main_revision).is_some(), "the sweep waits");
-    let grown = disk.grown_under_snapshot();
+    let grown = disk.grown_under_reader();
     // One slice goes beyond the limit.
     assert!(grown > before / GROWTH_PART && grown < before / GROWTH_PART * 2, "by {grown} from {before}");
     // Entries applied meanwhile are flushed.

@@ -17,7 +17,7 @@ use super::{
 pub struct LmdbRead {
     pub txn: RoTxn<'static, WithoutTls>,
     file: Arc<OpenFile>,
-    /// Marks the commit as being read; see [`super::Snapshots`].
+    /// Marks the commit as being read; see [`super::Readers`].
     _commit: Arc<u64>,
 }
 
@@ -25,7 +25,7 @@ impl LmdbRead {
     pub fn begin(lmdb: &Lmdb) -> Result<Self> {
         // Read before the transaction begins. So a snapshot may count as older than it is, but
         // never as newer.
-        let commit = lmdb.snapshots.newest.load_full();
+        let commit = lmdb.readers.newest.load_full();
         let txn = lmdb.env.clone().static_read_txn().map_err(fault(&lmdb.file.place, "read"))?;
         Ok(Self { txn, file: Arc::clone(&lmdb.file), _commit: commit })
     }

@@ -4,7 +4,7 @@ use tonic::{Code, Status};
 
 /// An error of the queue itself. All texts but one are those of etcd 3.7.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum CoordinationError {
     /// The key was deleted while the call waited for a lock.
     LockSessionExpired,
     /// The key was deleted while the call waited for an election. etcd would report this candidate
@@ -20,7 +20,7 @@ pub enum Refusal {
     ObserveClosed,
 }
 
-impl Refusal {
+impl CoordinationError {
     pub const fn text(self) -> &'static str {
         match self {
             Self::LockSessionExpired => "mutex: session is expired",
@@ -34,8 +34,8 @@ impl Refusal {
     }
 }
 
-impl From<Refusal> for Status {
-    fn from(refusal: Refusal) -> Self {
+impl From<CoordinationError> for Status {
+    fn from(refusal: CoordinationError) -> Self {
         Self::unknown(refusal.text())
     }
 }
@@ -64,6 +64,6 @@ mod tests {
         for passes in [ApiError::Stopped, ApiError::LeaderChanged, ApiError::TimeoutLeaderFail] {
             assert_eq!(relayed(&passes.into()).code(), Code::Unavailable);
         }
-        assert_eq!(Status::from(Refusal::NoLeader).code(), Code::Unknown);
+        assert_eq!(Status::from(CoordinationError::NoLeader).code(), Code::Unknown);
     }
 }

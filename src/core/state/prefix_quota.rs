@@ -1,4 +1,4 @@
-//! Quotas for prefixes: limits for the number of current keys, and the bytes of their names and values.
+//! PrefixQuotas for prefixes: limits for the number of current keys, and the bytes of their names and values.
 //!
 //! The usage is replicated with each quota and updated by each write, so all members refuse the same
 //! writes. The proposing member counts the existing keys, because that may take seconds.
@@ -9,11 +9,11 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::storage::Quota;
 
-use super::{
+use crate::{
+    key_range::KeyRange,
     mvcc::{MvccStore, Revision, RevisionChanges, View, key_in},
-    refusal::{QuotaRefusal, Refusal},
+    refusal::{PrefixQuotaRefusal, Refusal},
 };
-use crate::key_range::KeyRange;
 use quorate_storage::backend::{BackendError, DurableRead, Result, Table};
 
 /// Each written key is compared with all quotas.
@@ -22,7 +22,7 @@ const PREFIX_BYTES_MAX: usize = 256;
 
 /// The command that sets a quota, or removes it if it has no limits.
 #[derive(Clone, PartialEq, Message)]
-pub struct QuotaChange {
+pub struct PrefixQuotaChange {
     #[prost(message, required, tag = "1")]
     pub quota: Quota,
     /// The revision of the usage in `quota`.
@@ -30,7 +30,7 @@ pub struct QuotaChange {
     pub counted_at: i64,
 }
 
-impl QuotaChange {
+impl PrefixQuotaChange {
     /// Counts the keys of a quota in `view`.
     pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
         (quota.keys, quota.bytes) = (0, 0);
@@ -64,9 +64,9 @@ pub type PlannedWrites = BTreeMap<Bytes, Option<usize>>;
 
 /// The quotas by their prefixes.
 #[derive(Default)]
-pub struct Quotas(BTreeMap<Bytes, Quota>);
+pub struct PrefixQuotas(BTreeMap<Bytes, Quota>);
 
-impl Quotas {
+impl PrefixQuotas {
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut quotas = BTreeMap::new();
         for row in disk.scan(Table::Quota, &[])? {
@@ -83,12 +83,12 @@ impl Quotas {
     }
 
     /// Sets or removes a quota.
-    pub fn change(&mut self, mut change: QuotaChange, store: &MvccStore) -> Result<std::result::Result<(), Refusal>> {
+    pub fn change(&mut self, mut change: PrefixQuotaChange, store: &MvccStore) -> Result<std::result::Result<(), Refusal>> {
         let state = store.backend().state();
         let prefix = Bytes::copy_from_slice(&change.quota.prefix);
         if (change.quota.keys_max, change.quota.bytes_max) == (0, 0) {
             let removed = self.0.remove(&prefix).map(|_| state.active.delete_small(Table::Quota, &prefix));
-            return Ok(removed.ok_or(QuotaRefusal::NotFound.into()));
+            return Ok(removed.ok_or(PrefixQuotaRefusal::NotFound.into()));
         }
         if change.counted_at < store.compact_revision() {
             return Ok(Err(Refusal::Compacted));
@@ -103,15 +103,15 @@ impl Quotas {
         Ok(Ok(()))
     }
 
-    fn check_setting(&self, quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
+    fn check_setting(&self, quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
         let is_new = !self.0.contains_key(&quota.prefix);
         if !(1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len()) || is_new && self.0.len() >= QUOTAS_MAX {
-            return Err(QuotaRefusal::Invalid);
+            return Err(PrefixQuotaRefusal::Invalid);
         }
         if is_new && quota.keys == 0 {
-            return Err(QuotaRefusal::UnknownPrefix);
+            return Err(PrefixQuotaRefusal::UnknownPrefix);
         }
-        check_limits(quota).map_err(|_| QuotaRefusal::BelowUsage)
+        check_limits(quota).map_err(|_| PrefixQuotaRefusal::BelowUsage)
     }
 
     /// Checks that writes fit into the quotas. `plan` is called only if there are quotas.
@@ -156,11 +156,11 @@ impl Quotas {
     }
 }
 
-fn check_limits(quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
+fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
     if quota.keys_max != 0 && quota.keys > quota.keys_max {
-        Err(QuotaRefusal::TooManyKeys)
+        Err(PrefixQuotaRefusal::TooManyKeys)
     } else if quota.bytes_max != 0 && quota.bytes > quota.bytes_max {
-        Err(QuotaRefusal::TooManyBytes)
+        Err(PrefixQuotaRefusal::TooManyBytes)
     } else {
         Ok(())
     }

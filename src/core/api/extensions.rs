@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
     storage::{
-        ActivityRequest, ActivityResponse, ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest,
+        ActivityRequest, ActivityResponse, ListQuotasRequest, PrefixQuotas, Quota, RepairRequest, RepairResponse, UsageRequest,
         UsageResponse, storage_server,
     },
 };
@@ -27,7 +27,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
     mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
-    quota::QuotaChange,
+    quota::PrefixQuotaChange,
     refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
@@ -40,11 +40,11 @@ type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
 
 /// Serves `quorate.storage.Storage`.
 #[derive(Clone)]
-pub struct StorageService {
+pub struct ExtensionsService {
     server: ServerHandle,
 }
 
-impl StorageService {
+impl ExtensionsService {
     pub fn new(server: ServerHandle) -> Self {
         Self { server }
     }
@@ -70,8 +70,8 @@ impl StorageService {
         .await
     }
 
-    fn quotas(&self) -> Response<Quotas> {
-        Response::new(Quotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
+    fn quotas(&self) -> Response<PrefixQuotas> {
+        Response::new(PrefixQuotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
     }
 
     /// Checks that the connected voters are a quorum without `member`.
@@ -103,9 +103,9 @@ pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
 }
 
 /// Counts the keys of a quota, and then the changes made meanwhile. So few are left for the apply thread.
-fn count_usage(store: &MvccStore, quota: &Quota) -> Read<QuotaChange> {
+fn count_usage(store: &MvccStore, quota: &Quota) -> Read<PrefixQuotaChange> {
     store.read_at(0, |view| {
-        let mut change = QuotaChange::count(quota.clone(), view)?;
+        let mut change = PrefixQuotaChange::count(quota.clone(), view)?;
         if let Ok((newest, _)) = store.view_at(0) {
             change.catch_up(&newest)?;
         }
@@ -114,7 +114,7 @@ fn count_usage(store: &MvccStore, quota: &Quota) -> Read<QuotaChange> {
 }
 
 #[tonic::async_trait]
-impl storage_server::Storage for StorageService {
+impl storage_server::Storage for ExtensionsService {
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
         let (credentials, UsageRequest { prefix, depth }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
@@ -130,22 +130,22 @@ impl storage_server::Storage for StorageService {
         Ok(Response::new(self.server.activity().observe(depth as usize, end).await?))
     }
 
-    async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
+    async fn set_quota(&self, request: Request<Quota>) -> Result<Response<PrefixQuotas>, Status> {
         let (credentials, quota) = accept_request(&self.server, request)?;
         let caller =
             audited::check(&self.server, &credentials, || Change::plain("quota"), credentials.require_root(&self.server)).await?;
         check_upgraded(&self.server)?;
         let change = match (quota.keys_max, quota.bytes_max) {
-            (0, 0) => QuotaChange { quota, counted_at: 0 },
+            (0, 0) => PrefixQuotaChange { quota, counted_at: 0 },
             _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
         };
-        audited::propose(&self.server, &credentials, change, async |_: &QuotaChange| Ok(caller), Command::Quota)
+        audited::propose(&self.server, &credentials, change, async |_: &PrefixQuotaChange| Ok(caller), Command::Quota)
             .await?
             .map_err(ApiError::from)?;
         Ok(self.quotas())
     }
 
-    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<Quotas>, Status> {
+    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<PrefixQuotas>, Status> {
         let (credentials, ListQuotasRequest {}) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         self.server.linearizable().await?;
