@@ -16,7 +16,7 @@ const NICENESS: i32 = 7;
 ///
 /// # Errors
 /// If the system cannot start a thread.
-pub fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
     let body = move || {
         lower_priority();
         work();

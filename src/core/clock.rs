@@ -25,7 +25,7 @@ pub fn unix_millis() -> u64 {
 
 /// Reads the wall clock.
 #[expect(clippy::disallowed_methods, reason = "the one place of core that reads the wall clock")]
-pub fn wall_time() -> SystemTime {
+pub(crate) fn wall_time() -> SystemTime {
     SystemTime::now()
 }
 
@@ -95,7 +95,7 @@ impl Clock {
 
     /// Returns a ticker with this period. The first tick is immediate; a late tick delays the ticks
     /// after it.
-    pub fn ticker(&self, period: Duration) -> Ticker {
+    pub(crate) fn ticker(&self, period: Duration) -> Ticker {
         Ticker { clock: self.clone(), period, next: self.now() }
     }
 }

@@ -36,7 +36,7 @@ pub enum ListenAddress {
 
 impl ListenAddress {
     /// Returns false if the system chooses the port.
-    pub fn is_fixed(&self) -> bool {
+    pub(crate) fn is_fixed(&self) -> bool {
         !matches!(self, Self::Tcp(address) if address.port() == 0)
     }
 }

@@ -26,7 +26,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
 const HOSTS_MAX: usize = 1024;
 
 /// Addresses of a host; never empty.
-pub type Addresses = Arc<[IpAddr]>;
+pub(crate) type Addresses = Arc<[IpAddr]>;
 
 /// Result of a lookup; `None` while it runs.
 type Outcome = Option<Result<Addresses, String>>;
@@ -44,7 +44,7 @@ static HOSTS: LazyLock<Mutex<HashMap<String, Host>>> = LazyLock::new(Mutex::defa
 /// # Errors
 /// `TimedOut` if there is no result yet; the lookup continues, and a later call may get it.
 /// Otherwise the resolver's error.
-pub async fn look_up(host: &str) -> io::Result<Addresses> {
+pub(crate) async fn look_up(host: &str) -> io::Result<Addresses> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok([address].into());
     }
@@ -104,13 +104,13 @@ fn resolve(host: &str) -> io::Result<Addresses> {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use std::sync::mpsc;
 
     use super::*;
 
     /// Lets lookups of a host wait until the result is dropped.
-    pub fn hold_lookup(host: &str) -> mpsc::Sender<Addresses> {
+    pub(crate) fn hold_lookup(host: &str) -> mpsc::Sender<Addresses> {
         let (answer, answered) = mpsc::channel();
         begin(host, move |_| answered.recv().map_err(io::Error::other)).unwrap();
         answer

@@ -9,78 +9,78 @@ use std::time::Duration;
 pub const REQUEST_BYTES_MAX: usize = 1536 * 1024;
 /// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before the transport rejects it. Source:
 /// etcd 3.7.
-pub const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
+pub(crate) const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 /// Operations in one branch of a transaction. Source: etcd's `--max-txn-ops`.
 pub const TXN_OPS_MAX: usize = 128;
 /// Largest TTL of a lease, in seconds. Source: etcd 3.7.
-pub const LEASE_TTL_SECS_MAX: i64 = 9_000_000_000;
+pub(crate) const LEASE_TTL_SECS_MAX: i64 = 9_000_000_000;
 /// Committed entries that are not applied yet. Above this, requests fail with "too many requests".
 /// Writes of clients wait for capacity long before, so only a member that is far behind reaches it.
-pub const APPLY_BACKLOG_MAX: u64 = 50_000;
+pub(crate) const APPLY_BACKLOG_MAX: u64 = 50_000;
 /// Length of a Raft tick. Source: etcd's `--heartbeat-interval`.
 pub const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election starts. Source: etcd's `--election-timeout`.
 pub const ELECTION_TICKS: usize = 10;
 /// Default storage quota, in bytes. Source: etcd 3.7.
-pub const QUOTA_BYTES_DEFAULT: i64 = 2 * 1024 * 1024 * 1024;
+pub(crate) const QUOTA_BYTES_DEFAULT: i64 = 2 * 1024 * 1024 * 1024;
 /// Log entries kept after a flush, for followers that lag. Source: etcd's
 /// `--snapshot-catchup-entries`.
-pub const CATCH_UP_ENTRIES: u64 = 5000;
+pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
 /// Responses queued for one watch stream. When the queue is full, its watchers catch up from
 /// history later. Source: etcd 3.7.
-pub const WATCH_QUEUE_RESPONSES: usize = 128;
+pub(crate) const WATCH_QUEUE_RESPONSES: usize = 128;
 /// Bytes of events queued for one watch stream, which bounds the cost of a client that does not
 /// read. An empty queue also accepts a single larger response.
-pub const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
+pub(crate) const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
 /// Bytes of events queued for all watch streams together. Above this, each stream queues one
 /// response, and its watchers catch up from history. An event that several streams share is stored
 /// once but counts for each of them.
-pub const WATCH_QUEUES_BYTES: usize = 256 * 1024 * 1024;
+pub(crate) const WATCH_QUEUES_BYTES: usize = 256 * 1024 * 1024;
 /// Memory for the watchers of one stream. A watcher counts as about 500 bytes plus its keys, so
 /// this allows about 250,000 watchers with short keys. etcd has no such limit.
-pub const WATCHERS_BYTES_PER_STREAM: usize = 144 * 1024 * 1024;
+pub(crate) const WATCHERS_BYTES_PER_STREAM: usize = 144 * 1024 * 1024;
 /// Memory for all watchers together.
-pub const WATCHERS_BYTES: usize = 2 * 1024 * 1024 * 1024;
+pub(crate) const WATCHERS_BYTES: usize = 2 * 1024 * 1024 * 1024;
 /// Memory that each stream may always use for its watchers, even when [`WATCHERS_BYTES`] is
 /// reached.
-pub const WATCHERS_BYTES_GUARANTEED: usize = 128 * 1024;
+pub(crate) const WATCHERS_BYTES_GUARANTEED: usize = 128 * 1024;
 /// Unanswered requests of one watch stream. Further requests wait in the transport, which applies
 /// backpressure.
-pub const WATCH_REQUESTS_IN_FLIGHT: usize = 16;
+pub(crate) const WATCH_REQUESTS_IN_FLIGHT: usize = 16;
 /// Revisions queued for the watch thread. Above this, watchers read them from history.
-pub const WATCH_FEED_REVISIONS: usize = 16 * 1024;
+pub(crate) const WATCH_FEED_REVISIONS: usize = 16 * 1024;
 /// Bytes of keys and records in that queue.
-pub const WATCH_FEED_BYTES: usize = 32 * 1024 * 1024;
+pub(crate) const WATCH_FEED_BYTES: usize = 32 * 1024 * 1024;
 /// The part of the memory for calls of clients, and by default also for unread responses: one
 /// quarter.
-pub const CLIENT_MEMORY_DIVISOR: usize = 4;
+pub(crate) const CLIENT_MEMORY_DIVISOR: usize = 4;
 /// Lower bound of the default limit for unread responses: a large response must be possible even
 /// with little memory.
-pub const UNREAD_BYTES_MIN: usize = 256 * 1024 * 1024;
+pub(crate) const UNREAD_BYTES_MIN: usize = 256 * 1024 * 1024;
 /// The default limit for unread responses on a machine with much memory. Large ranges are sent in
 /// parts, so more would not help anyone.
-pub const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
+pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
 /// Largest response of a transaction, and of a write that returns previous values, in bytes. A
 /// transaction may read one large value thousands of times. A plain range has no such limit; etcd's
 /// only limit is the 2 GiB of gRPC.
-pub const TXN_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const TXN_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Response bytes that a write may always use, even when the limit for unread responses is reached.
-pub const WRITE_RESPONSE_BYTES_GUARANTEED: usize = 64 * 1024;
+pub(crate) const WRITE_RESPONSE_BYTES_GUARANTEED: usize = 64 * 1024;
 /// Bytes of values that a transaction may write again with `ignore_value`. Every member rebuilds
 /// them in memory.
-pub const IGNORE_VALUE_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const IGNORE_VALUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Keys that the ranges of a write transaction may visit together. They block all writes for about
 /// 0.1 s.
-pub const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
+pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
 /// Keys that the ranges of a read-only transaction may visit together. It runs on its own thread.
-pub const READ_TXN_KEYS_MAX: usize = 50_000_000;
+pub(crate) const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.1";
 /// The version that members report to each other. Builds without the suffix do not know quotas for
 /// prefixes, downgrades and repairs.
-pub const PEER_VERSION: &str = "3.7.1+2";
-pub use quorate_state::membership::CLUSTER_VERSION;
+pub(crate) const PEER_VERSION: &str = "3.7.1+2";
+pub(crate) use quorate_state::membership::CLUSTER_VERSION;
 
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
 const _: () = assert!(WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN);

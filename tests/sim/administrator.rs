@@ -26,7 +26,7 @@ use quorate_verify::{history::Outcome, model::users::refusal, users::AuthCall};
 const GRANTED_MAX: usize = 16;
 
 /// An administrator of users and roles.
-pub struct Administrator {
+pub(crate) struct Administrator {
     random: Random,
     credentials: Rc<RefCell<KnownCredentials>>,
     /// Number of user names, and of role names.
@@ -44,7 +44,7 @@ pub struct Administrator {
 
 impl Administrator {
     /// Creates an administrator. Number 0 also creates the users and enables authentication.
-    pub fn new(
+    pub(crate) fn new(
         random: Random,
         credentials: Rc<RefCell<KnownCredentials>>,
         name_count: usize,
@@ -60,7 +60,7 @@ impl Administrator {
     }
 
     /// Returns whether requests for the setup are left.
-    pub fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         !self.jobs.is_empty()
     }
 
@@ -91,7 +91,7 @@ impl Administrator {
     }
 
     /// Returns the next request.
-    pub fn next(&mut self) -> AuthCall {
+    pub(crate) fn next(&mut self) -> AuthCall {
         let call = match self.jobs.front() {
             Some(job) => job.clone(),
             None => self.change(),
@@ -107,7 +107,7 @@ impl Administrator {
     }
 
     /// Updates what the administrator knows, from the outcome of a request.
-    pub fn observe(&mut self, call: &AuthCall, outcome: &Outcome) {
+    pub(crate) fn observe(&mut self, call: &AuthCall, outcome: &Outcome) {
         let decided = matches!(outcome, Outcome::Answered(_) | Outcome::Refused(_));
         let unauthorized = matches!(outcome, Outcome::Refused(text)
             if [refusal::INVALID_TOKEN, refusal::USER_EMPTY].contains(&text.as_str()));

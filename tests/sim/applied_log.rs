@@ -20,7 +20,7 @@ use quorate_verify::{
 
 /// All entries that any member has applied, in order.
 #[derive(Default)]
-pub struct AppliedLog {
+pub(crate) struct AppliedLog {
     pub entries: Vec<AppliedEntry>,
     /// When the first entry was missed. Later entries are not recorded.
     pub ended: Option<Nanos>,
@@ -30,7 +30,7 @@ pub struct AppliedLog {
 
 impl AppliedLog {
     /// Records an applied entry, unless another member has applied it before.
-    pub fn record(&mut self, entry: &LogEntry, now: Nanos) {
+    pub(crate) fn record(&mut self, entry: &LogEntry, now: Nanos) {
         let next = self.entries.len() as u64 + 1;
         if entry.index < next || self.ended.is_some() {
             return;
@@ -114,7 +114,7 @@ fn password_of(hashed: &str) -> String {
 }
 
 /// Returns the users, roles and tokens that a member knows.
-pub fn users_seen(member: &Member) -> Option<ObservedUsers> {
+pub(crate) fn users_seen(member: &Member) -> Option<ObservedUsers> {
     let server = &member.process.as_ref()?.assembly.server;
     let store = server.state().auth.read();
     let user = |user: &quorate_state::auth::User| {

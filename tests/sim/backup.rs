@@ -14,7 +14,7 @@ use quorate_storage::{
 use quorate_testing::MemoryStore;
 
 /// Checks that a restored backup of this state has the same history, leases and revision of users.
-pub fn check_backup(state: Arc<dyn Durable>) -> Result<(), Box<dyn Error>> {
+pub(crate) fn check_backup(state: Arc<dyn Durable>) -> Result<(), Box<dyn Error>> {
     let (disk, mut file) = (state.read()?, Vec::new());
     let bytes = measure(|file| export(disk.as_ref(), file))?;
     write(&mut file, bytes, |file| export(disk.as_ref(), file))?;

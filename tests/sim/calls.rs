@@ -15,7 +15,7 @@ use quorate_verify::{
 };
 
 /// The services of one member.
-pub struct Services {
+pub(crate) struct Services {
     pub server: ServerHandle,
     pub lease: LeaseService,
     pub auth: AuthService,
@@ -25,7 +25,7 @@ pub struct Services {
 
 impl Services {
     /// Serves a request with this token, as the client port would.
-    pub async fn answer(self, token: Option<String>, mut call: Call) -> Outcome {
+    pub(crate) async fn answer(self, token: Option<String>, mut call: Call) -> Outcome {
         let Self { server, lease, auth, bug, request_bugs } = self;
         if server.is_learner() && !matches!(call, Call::Range(_)) {
             return outcome(&ApiError::NotForLearner.into());
@@ -122,12 +122,12 @@ fn with<Q>(metadata: &MetadataMap, request: Q) -> Request<Q> {
 }
 
 /// Encodes a response as the server does, and decodes it as a client does.
-pub fn reencode<M: Message + Default>(reply: &impl Message) -> M {
+pub(crate) fn reencode<M: Message + Default>(reply: &impl Message) -> M {
     M::decode(reply.encode_to_vec().as_slice()).expect("the server encodes what clients decode")
 }
 
 /// Converts an error to the outcome that the client can conclude from it.
-pub fn outcome(status: &Status) -> Outcome {
+pub(crate) fn outcome(status: &Status) -> Outcome {
     let text = status.message().to_owned();
     match status.code() {
         // The model has no quotas, so it only checks that the request had no effect.

@@ -10,7 +10,7 @@ use quorate_core::parts::{ApiError, ClusterService, RequestCredentials, ServerHa
 
 /// A request of an operator.
 #[derive(Clone, Debug)]
-pub enum Change {
+pub(crate) enum Change {
     Add {
         peer_url: String,
         learner: bool,
@@ -28,7 +28,7 @@ pub enum Change {
 
 /// Outcome of a request, as far as the operator knows.
 #[derive(Clone, Debug)]
-pub enum ChangeOutcome {
+pub(crate) enum ChangeOutcome {
     Done {
         /// Id of the added member, or 0.
         added: u64,
@@ -42,7 +42,7 @@ pub enum ChangeOutcome {
 
 /// Reason of a refusal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RefusalReason {
+pub(crate) enum RefusalReason {
     /// Another member has the peer URL. It may be the result of an earlier request without a
     /// response.
     UrlTaken,
@@ -57,7 +57,7 @@ pub enum RefusalReason {
 
 impl Change {
     /// Sends the request to a member.
-    pub async fn send(self, server: ServerHandle, cluster: ClusterService) -> ChangeOutcome {
+    pub(crate) async fn send(self, server: ServerHandle, cluster: ClusterService) -> ChangeOutcome {
         if server.is_learner() {
             return ChangeOutcome::of(Err(ApiError::NotForLearner.into()));
         }

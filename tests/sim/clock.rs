@@ -10,7 +10,7 @@ use quorate_core::clock::{Clock, TimeSource};
 use quorate_testing::SimulatedClock;
 
 /// Returns a clock for the server's code that shows the time of `time`.
-pub fn member_clock(time: &Arc<SimulatedClock>) -> Clock {
+pub(crate) fn member_clock(time: &Arc<SimulatedClock>) -> Clock {
     Clock::Custom(Arc::new(Simulated(Arc::clone(time))))
 }
 

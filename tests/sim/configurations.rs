@@ -8,7 +8,7 @@ use quorate_state::membership::Member;
 
 /// The configurations that members have reached.
 #[derive(Default)]
-pub struct Configurations {
+pub(crate) struct Configurations {
     /// Indexes of the entries that request a change.
     entries: BTreeSet<u64>,
     /// The configuration after each of these entries, and the first member that reached it.
@@ -18,7 +18,7 @@ pub struct Configurations {
 
 /// The newest configuration that any member has reached.
 #[derive(Clone, Default)]
-pub struct Newest {
+pub(crate) struct Newest {
     /// Index of the entry that led to it.
     pub entry: u64,
     pub members: Vec<Member>,
@@ -26,16 +26,16 @@ pub struct Newest {
 }
 
 impl Newest {
-    pub fn get(&self, id: u64) -> Option<&Member> {
+    pub(crate) fn get(&self, id: u64) -> Option<&Member> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    pub fn voters(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
     /// Returns a finding if a confirmed change is missing.
-    pub fn check_change(&self, change: &Change, added: u64) -> Option<String> {
+    pub(crate) fn check_change(&self, change: &Change, added: u64) -> Option<String> {
         let missing = match change {
             Change::Add { .. } => self.get(added).is_none() && !self.removed.contains(&added),
             Change::Promote(id) => self.get(*id).is_none_or(|member| member.is_learner) && !self.removed.contains(id),
@@ -48,18 +48,18 @@ impl Newest {
 }
 
 impl Configurations {
-    pub fn newest(&self) -> &Newest {
+    pub(crate) fn newest(&self) -> &Newest {
         &self.newest
     }
 
     /// Adds an entry that requests a change.
-    pub fn add_entry(&mut self, index: u64) {
+    pub(crate) fn add_entry(&mut self, index: u64) {
         self.entries.insert(index);
     }
 
     /// Compares the configuration of a member with that of the others. Returns a finding if they
     /// differ.
-    pub fn check(&mut self, id: u64, process: &mut Process) -> Option<String> {
+    pub(crate) fn check(&mut self, id: u64, process: &mut Process) -> Option<String> {
         let applier = process.assembly.apply.applier.lock();
         let applied = applier.applied();
         if applied.index == process.configuration_checked.0 {
@@ -92,7 +92,7 @@ impl Configurations {
 
     /// Returns whether a member leads without a vote. A leader that was just removed may do so
     /// until it stops.
-    pub fn leads_without_vote(id: u64, process: &Process) -> bool {
+    pub(crate) fn leads_without_vote(id: u64, process: &Process) -> bool {
         let leads = process.assembly.server.node().status().role == Role::Leader;
         let members = process.assembly.server.state().members.read();
         leads && !members.is_removed(id) && members.get(id).is_none_or(|member| member.is_learner)

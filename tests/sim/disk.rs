@@ -24,7 +24,7 @@ use quorate_storage::backend::{BackendError, Batch, Durable, DurableRead, Result
 use quorate_testing::{MemoryLog, MemoryStore};
 
 /// Everything that survives a crash.
-pub struct Disk {
+pub(crate) struct Disk {
     log: MemoryLog,
     files: Mutex<Files>,
     /// Number of log writes that still succeed. After the next one fails, all fail until the next
@@ -42,7 +42,7 @@ struct Files {
 
 impl Disk {
     /// An empty disk.
-    pub fn new() -> Arc<Self> {
+    pub(crate) fn new() -> Arc<Self> {
         let first = PathBuf::from("state.0");
         let states = BTreeMap::from([(first.clone(), Arc::default())]);
         Arc::new(Self {
@@ -55,24 +55,24 @@ impl Disk {
     }
 
     /// Opens the current database file.
-    pub fn open_state(self: &Arc<Self>) -> Arc<dyn Durable> {
+    pub(crate) fn open_state(self: &Arc<Self>) -> Arc<dyn Durable> {
         let files = self.files.lock();
         let store = Arc::clone(&files.states[&files.current]);
         Arc::new(Store { store, disk: Arc::clone(self) })
     }
 
     /// Lets the log fail after this number of writes.
-    pub fn fail_log_after(&self, writes: usize) {
+    pub(crate) fn fail_log_after(&self, writes: usize) {
         self.log_writes_left.store(writes, Ordering::Relaxed);
     }
 
     /// Lets commits of the database fail, as on a full disk.
-    pub fn fill_up(&self) {
+    pub(crate) fn fill_up(&self) {
         self.commits_fail.store(true, Ordering::Relaxed);
     }
 
     /// Ends all failures of the disk. Lost data stays lost.
-    pub fn repair(&self) {
+    pub(crate) fn repair(&self) {
         self.log_writes_left.store(usize::MAX, Ordering::Relaxed);
         self.log_failed.store(false, Ordering::Relaxed);
         self.commits_fail.store(false, Ordering::Relaxed);
@@ -83,7 +83,7 @@ impl Disk {
     }
 
     /// Returns all entries of the log, for the checkers.
-    pub fn log_entries(&self) -> Vec<LogEntry> {
+    pub(crate) fn log_entries(&self) -> Vec<LogEntry> {
         self.log.all()
     }
 }
@@ -120,7 +120,7 @@ impl LogStore for Disk {
 }
 
 /// Access to the database files, for the member that uses this disk.
-pub struct DiskFiles {
+pub(crate) struct DiskFiles {
     pub disk: Arc<Disk>,
     pub bug: Option<Bug>,
 }
@@ -189,7 +189,7 @@ impl Durable for Store {
 
 /// Log writes that were handed over and are not yet synced, in order.
 #[derive(Default)]
-pub struct WriteQueue {
+pub(crate) struct WriteQueue {
     waiting: Mutex<VecDeque<LogWrite>>,
     persisted: Mutex<Option<Persisted>>,
 }
@@ -204,7 +204,7 @@ impl GroupWriter for Queued {
 
 impl WriteQueue {
     /// Returns the function with which the node loop starts its log writer.
-    pub fn start_writer(self: &Arc<Self>) -> StartWriter {
+    pub(crate) fn start_writer(self: &Arc<Self>) -> StartWriter {
         let queue = Arc::clone(self);
         Box::new(move |persisted| {
             *queue.persisted.lock() = Some(persisted);
@@ -212,17 +212,17 @@ impl WriteQueue {
         })
     }
 
-    pub fn has_work(&self) -> bool {
+    pub(crate) fn has_work(&self) -> bool {
         !self.waiting.lock().is_empty()
     }
 
     /// Returns the newest entry that is not synced yet.
-    pub fn last_entry(&self) -> Option<LogEntry> {
+    pub(crate) fn last_entry(&self) -> Option<LogEntry> {
         self.waiting.lock().iter().rev().find_map(|write| write.entries.last().cloned())
     }
 
     /// Syncs the first writes, at most `count`, and reports them as durable.
-    pub fn sync(&self, disk: &Disk, count: usize) {
+    pub(crate) fn sync(&self, disk: &Disk, count: usize) {
         let mut waiting = self.waiting.lock();
         let count = count.min(waiting.len());
         let group: Vec<_> = waiting.drain(..count).collect();
@@ -234,7 +234,7 @@ impl WriteQueue {
     }
 
     /// Simulates a crash: a random number of the first unsynced writes survives.
-    pub fn crash(&self, disk: &Disk, random: &mut Random) {
+    pub(crate) fn crash(&self, disk: &Disk, random: &mut Random) {
         let waiting = std::mem::take(&mut *self.waiting.lock());
         let reached = random.below(waiting.len() + 1);
         for write in waiting.into_iter().take(reached) {

@@ -49,7 +49,7 @@ pub enum Kind {
 
 /// Default frequency of each kind. Kinds without a weight are caused by operators and
 /// administrators.
-pub const WEIGHTS: [(u32, Kind); 14] = [
+pub(crate) const WEIGHTS: [(u32, Kind); 14] = [
     (20, Kind::Crash),
     (4, Kind::CrashAll),
     (4, Kind::Stop),
@@ -67,7 +67,7 @@ pub const WEIGHTS: [(u32, Kind); 14] = [
 ];
 
 impl Kind {
-    pub const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,

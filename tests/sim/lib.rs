@@ -55,6 +55,7 @@ mod transport;
 mod workload;
 
 pub use plan::Options;
+pub use planted::Bug;
 pub use report::{Report, Simulator};
 pub use scenario::Scenario;
 

@@ -40,11 +40,11 @@ use quorate_storage::backend::{Backend, BackendError};
 use quorate_testing::SimulatedClock;
 use quorate_verify::history::{Call, Outcome};
 
-pub const TICK: Duration = Duration::from_millis(100);
+pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election.
 const ELECTION_TICKS: usize = 10;
 /// Shortest election timeout.
-pub const ELECTION: Duration = Duration::from_millis(1000);
+pub(crate) const ELECTION: Duration = Duration::from_millis(1000);
 /// Default request timeout of a server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// Id of the simulated cluster.
@@ -52,7 +52,7 @@ const CLUSTER: u64 = 0xc1;
 
 /// Options that all members of a run share.
 #[derive(Clone)]
-pub struct MemberOptions {
+pub(crate) struct MemberOptions {
     pub ids: Vec<u64>,
     pub catch_up_entries: u64,
     pub pre_vote: bool,
@@ -70,20 +70,20 @@ pub struct MemberOptions {
 
 /// Options for runs with authentication.
 #[derive(Clone, Copy)]
-pub struct UsersOptions {
+pub(crate) struct UsersOptions {
     pub token_ttl: Duration,
     /// Seed of tokens and password salts.
     pub seed: u64,
 }
 
 /// Completed client requests, by number.
-pub type Done = Rc<RefCell<Vec<(usize, Outcome)>>>;
+pub(crate) type Done = Rc<RefCell<Vec<(usize, Outcome)>>>;
 
 /// Completed requests of operators, by number.
-pub type ChangesDone = Rc<RefCell<Vec<(u64, ChangeOutcome)>>>;
+pub(crate) type ChangesDone = Rc<RefCell<Vec<(u64, ChangeOutcome)>>>;
 
 /// The running process of a member.
-pub struct Process {
+pub(crate) struct Process {
     pub assembly: Assembly,
     pub writes: Arc<WriteQueue>,
     pub transport: Arc<SimulatedTransport>,
@@ -113,7 +113,7 @@ pub struct Process {
 
 /// What a machine is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineState {
+pub(crate) enum MachineState {
     /// No member was set up on it, or its member was removed.
     Spare,
     Member,
@@ -124,7 +124,7 @@ pub enum MachineState {
 }
 
 /// A machine and its member, running or not.
-pub struct Member {
+pub(crate) struct Member {
     /// Id of the member that was last set up here, or 0.
     pub id: u64,
     pub state: MachineState,
@@ -147,7 +147,7 @@ pub struct Member {
 
 /// Deviation of a member's clocks from simulated time.
 #[derive(Clone, Copy, Debug)]
-pub struct MemberTime {
+pub(crate) struct MemberTime {
     /// Parts per million by which the monotonic clock runs fast.
     pub drift_ppm: i64,
     /// Nanoseconds for which the monotonic clock was stopped.
@@ -170,21 +170,21 @@ impl MemberTime {
 }
 
 /// Wall clock at the beginning of a run, in milliseconds since 1970.
-pub const WALL_ORIGIN_MILLIS: i64 = 1_700_000_000_000;
+pub(crate) const WALL_ORIGIN_MILLIS: i64 = 1_700_000_000_000;
 
 /// Returns the peer URL of the machine at this position.
-pub fn peer_url(at: usize) -> String {
+pub(crate) fn peer_url(at: usize) -> String {
     format!("http://m{}:2380", at + 1)
 }
 
 /// Returns the machine's peer URLs after update `number`. The first one identifies the machine and
 /// stays.
-pub fn updated_urls(at: usize, number: u64) -> Vec<String> {
+pub(crate) fn updated_urls(at: usize, number: u64) -> Vec<String> {
     vec![peer_url(at), format!("http://m{}:{}", at + 1, 3000 + number % 6000)]
 }
 
 /// Returns the position of the machine with this peer URL.
-pub fn position_of(url: &str) -> Option<usize> {
+pub(crate) fn position_of(url: &str) -> Option<usize> {
     let number: usize = url.strip_prefix("http://m")?.strip_suffix(":2380")?.parse().ok()?;
     number.checked_sub(1)
 }
@@ -207,7 +207,7 @@ fn request_limits(options: &MemberOptions) -> RequestLimits {
 
 impl Member {
     /// A machine without a member.
-    pub fn spare() -> Self {
+    pub(crate) fn spare() -> Self {
         let time = MemberTime { drift_ppm: 0, suspended: 0, wall_ahead_millis: 0 };
         Self {
             id: 0,
@@ -229,7 +229,7 @@ impl Member {
     ///
     /// # Panics
     /// If a process runs on this machine.
-    pub fn join(&mut self, id: u64, seeds: Vec<(u64, Vec<String>)>) {
+    pub(crate) fn join(&mut self, id: u64, seeds: Vec<(u64, Vec<String>)>) {
         assert!(self.process.is_none(), "a machine runs one member");
         (self.id, self.state, self.seeds) = (id, MachineState::Member, seeds);
         self.disk = Disk::new();
@@ -240,14 +240,14 @@ impl Member {
     ///
     /// # Panics
     /// If a process runs on this machine.
-    pub fn lose_disk(&mut self) {
+    pub(crate) fn lose_disk(&mut self) {
         assert!(self.process.is_none(), "a process ends with its disk");
         self.state = MachineState::Lost;
         self.disk = Disk::new();
     }
 
     /// Sets up an initial member. Its log contains only the entries that create the cluster.
-    pub fn new(id: u64, options: &MemberOptions) -> Self {
+    pub(crate) fn new(id: u64, options: &MemberOptions) -> Self {
         let disk = Disk::new();
         let members = options.ids.iter().map(|&id| {
             let member = membership::Member {
@@ -266,7 +266,7 @@ impl Member {
     ///
     /// # Errors
     /// The reason why it cannot start, as an operator would read it.
-    pub fn start(
+    pub(crate) fn start(
         &mut self,
         options: &MemberOptions,
         metrics: &Arc<Metrics>,
@@ -391,7 +391,7 @@ impl Member {
     }
 
     /// Kills the process. Of the writes not yet synced, at most the first few survive.
-    pub fn crash(&mut self, now: Nanos, random: &mut Random) {
+    pub(crate) fn crash(&mut self, now: Nanos, random: &mut Random) {
         let Some(process) = self.process.take() else { return };
         // A restarted machine is awake.
         self.time.suspended -= self.asleep_until.saturating_sub(now);
@@ -406,17 +406,17 @@ impl Member {
     }
 
     /// Returns the member's monotonic clock in nanoseconds.
-    pub fn local(&self, now: Nanos) -> Nanos {
+    pub(crate) fn local(&self, now: Nanos) -> Nanos {
         self.time.local(now)
     }
 
     /// Returns the member's monotonic clock.
-    pub fn instant(&self, options: &MemberOptions, now: Nanos) -> Instant {
+    pub(crate) fn instant(&self, options: &MemberOptions, now: Nanos) -> Instant {
         self.clocks(options, now).0
     }
 
     /// Sets the clocks of the running process to the simulated time `now`.
-    pub fn set_clocks(&mut self, options: &MemberOptions, now: Nanos) {
+    pub(crate) fn set_clocks(&mut self, options: &MemberOptions, now: Nanos) {
         let (instant, unix_millis) = self.clocks(options, now);
         if let Some(process) = &self.process {
             process.clock.set(instant, unix_millis);
@@ -424,7 +424,7 @@ impl Member {
     }
 
     /// Returns the simulated time of the next tick or timer.
-    pub fn next_timer(&self, options: &MemberOptions) -> Option<Nanos> {
+    pub(crate) fn next_timer(&self, options: &MemberOptions) -> Option<Nanos> {
         let process = self.process.as_ref()?;
         let tick = process.assembly.raft.next_tick();
         let at = process.clock.next_wake().map_or(tick, |wake| wake.min(tick));
@@ -433,14 +433,14 @@ impl Member {
 }
 
 /// Result of a step: the error is the fault for which the member stops.
-pub type StepResult = Result<(), String>;
+pub(crate) type StepResult = Result<(), String>;
 
 impl Process {
     /// Runs a turn of consensus. Returns `false` when the member was told to stop and has stopped.
     ///
     /// # Errors
     /// The fault for which the member stops.
-    pub fn raft(&mut self) -> Result<bool, String> {
+    pub(crate) fn raft(&mut self) -> Result<bool, String> {
         let turn = self.assembly.raft.turn_now().map_err(|fault| fault.to_string())?;
         planted::acknowledge_early(self.bug, self);
         Ok(turn == Turn::Continue)
@@ -451,7 +451,7 @@ impl Process {
     ///
     /// # Errors
     /// The fault for which the member stops.
-    pub fn apply(&mut self) -> Result<bool, String> {
+    pub(crate) fn apply(&mut self) -> Result<bool, String> {
         let installed = self.apply_bugs.step(self.bug, &mut self.assembly).map_err(|fault| fault.to_string())?;
         if installed {
             self.revision_checked = self.assembly.server.store().current_revision();
@@ -461,7 +461,7 @@ impl Process {
     }
 
     /// Runs the woken tasks.
-    pub fn run_tasks(&mut self) {
+    pub(crate) fn run_tasks(&mut self) {
         if self.bug == Some(Bug::TokensNotRenewed) {
             self.assembly.server.auth().token_expiry.take_due();
         }
@@ -469,22 +469,22 @@ impl Process {
     }
 
     /// Proposes a command whose outcome does not matter.
-    pub fn propose(&mut self, command: Command) {
+    pub(crate) fn propose(&mut self, command: Command) {
         let server = self.assembly.server.clone();
         self.pool.spawn(async move { drop(server.propose(command).await) });
     }
 
-    pub fn watch(&mut self) -> StepResult {
+    pub(crate) fn watch(&mut self) -> StepResult {
         self.assembly.watch_loop.turn().map_err(|fault| fault.to_string())
     }
 
-    pub fn hash(&mut self) -> StepResult {
+    pub(crate) fn hash(&mut self) -> StepResult {
         self.assembly.hash_jobs.step().map(drop).map_err(|fault| fault.to_string())
     }
 
     /// Runs the next of the three phases of a flush: begin, commit, finish. Returns whether there
     /// is more to flush.
-    pub fn flush(&mut self) -> Result<bool, String> {
+    pub(crate) fn flush(&mut self) -> Result<bool, String> {
         let text = |error: BackendError| error.to_string();
         let flusher = &self.assembly.flusher;
         match self.flushing.take() {
@@ -517,31 +517,31 @@ impl Process {
     }
 
     /// Returns whether a flush is in progress.
-    pub fn is_flushing(&self) -> bool {
+    pub(crate) fn is_flushing(&self) -> bool {
         self.flushing.is_some()
     }
 
-    pub fn wants_flush(&self) -> bool {
+    pub(crate) fn wants_flush(&self) -> bool {
         self.flushing.is_some() || !self.assembly.flusher.woken.is_empty()
     }
 
     /// Returns whether the client port is open.
-    pub fn serves_clients(&self) -> bool {
+    pub(crate) fn serves_clients(&self) -> bool {
         self.serves_clients.get()
     }
 
     /// Returns a fault that a request has found. The member must stop.
-    pub fn fault(&self) -> Option<String> {
+    pub(crate) fn fault(&self) -> Option<String> {
         self.faults.try_recv().ok()
     }
 
     /// Returns `true` once after the member has learned that it was removed from the cluster.
-    pub fn found_removed(&self) -> bool {
+    pub(crate) fn found_removed(&self) -> bool {
         self.removed.swap(false, Ordering::Relaxed)
     }
 
     /// Serves an operator's request. Its outcome is added to `changes_done` under `number`.
-    pub fn change(&mut self, number: u64, change: Change) {
+    pub(crate) fn change(&mut self, number: u64, change: Change) {
         let (server, cluster, done) = (self.assembly.server.clone(), self.cluster.clone(), Rc::clone(&self.changes_done));
         self.pool.spawn(async move {
             let changed = change.send(server, cluster).await;
@@ -550,7 +550,7 @@ impl Process {
     }
 
     /// Serves a client's request with this token. Its outcome is added to `done` under `number`.
-    pub fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
+    pub(crate) fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
         let done = Rc::clone(&self.done);
         let (server, lease, auth) = (self.assembly.server.clone(), self.lease.clone(), self.auth.clone());
         let services = Services { server, lease, auth, bug: self.bug, request_bugs: Rc::clone(&self.request_bugs) };

@@ -5,10 +5,10 @@ use std::{collections::BTreeSet, ops::Range};
 use super::random::Random;
 
 /// Nanoseconds of simulated time.
-pub type Nanos = u64;
+pub(crate) type Nanos = u64;
 
 /// Directed links between members, by position.
-pub struct Network {
+pub(crate) struct Network {
     cut: BTreeSet<(usize, usize)>,
     /// Range of message delays.
     pub delay: Range<Nanos>,
@@ -19,17 +19,17 @@ pub struct Network {
 }
 
 impl Network {
-    pub fn new(delay: Range<Nanos>) -> Self {
+    pub(crate) fn new(delay: Range<Nanos>) -> Self {
         Self { cut: BTreeSet::new(), delay, lost_permille: 0, doubled_permille: 0 }
     }
 
     /// Cuts the link in this direction.
-    pub fn cut(&mut self, from: usize, to: usize) {
+    pub(crate) fn cut(&mut self, from: usize, to: usize) {
         self.cut.insert((from, to));
     }
 
     /// Cuts all links between two groups.
-    pub fn separate(&mut self, one: &[usize], other: &[usize]) {
+    pub(crate) fn separate(&mut self, one: &[usize], other: &[usize]) {
         for &a in one {
             for &b in other {
                 self.cut.extend([(a, b), (b, a)]);
@@ -38,16 +38,16 @@ impl Network {
     }
 
     /// Restores all links.
-    pub fn repair(&mut self) {
+    pub(crate) fn repair(&mut self) {
         self.cut.clear();
     }
 
-    pub fn is_cut(&self, from: usize, to: usize) -> bool {
+    pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {
         self.cut.contains(&(from, to))
     }
 
     /// Returns the delay of a message, or `None` if it is lost.
-    pub fn passage(&self, from: usize, to: usize, random: &mut Random) -> Option<Nanos> {
+    pub(crate) fn passage(&self, from: usize, to: usize, random: &mut Random) -> Option<Nanos> {
         if self.is_cut(from, to) || random.permille(self.lost_permille) {
             return None;
         }

@@ -21,7 +21,7 @@ const HASH_MILLIS_MAX: u64 = 120;
 const HASH_SLOTS: usize = 4;
 
 /// Returns the authenticator of a simulated member. Its tokens and salts come from `numbers`.
-pub fn authenticator(config: &AuthConfig, clock: Clock, numbers: RandomNumbers) -> Authenticator {
+pub(crate) fn authenticator(config: &AuthConfig, clock: Clock, numbers: RandomNumbers) -> Authenticator {
     let hashing = Arc::new(SimulatedHashing { clock, numbers });
     let passwords = Passwords::with(hashing.clone(), HASH_SLOTS);
     let authenticator = Authenticator::new(config).expect("simulated members have no files of keys and no audit log");
@@ -50,7 +50,7 @@ impl Hashing for SimulatedHashing {
 }
 
 /// Returns the password that a simulated hash contains.
-pub fn simulated_password(hash: &[u8]) -> Option<&str> {
+pub(crate) fn simulated_password(hash: &[u8]) -> Option<&str> {
     let (_, password) = std::str::from_utf8(hash).ok()?.strip_prefix(MARK)?.split_once('$')?;
     Some(password)
 }

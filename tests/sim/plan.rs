@@ -56,7 +56,7 @@ impl Options {
 
 /// Parameters of a run. Times are in nanoseconds.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub(crate) struct Plan {
     pub members: usize,
     pub clients: usize,
     pub watchers: usize,
@@ -118,7 +118,7 @@ pub struct Plan {
 
 /// Behaviour of clients that watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Watching {
+pub(crate) struct Watching {
     /// Percentage of streams that are read slowly.
     pub slow_percent: u32,
     /// Percentage of watches that start at a future revision.
@@ -133,7 +133,7 @@ pub struct Watching {
 
 /// What most requests do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Traffic {
+pub(crate) enum Traffic {
     Mixed,
     Writes,
     Deletes,
@@ -143,13 +143,13 @@ pub enum Traffic {
     Kubernetes,
 }
 
-pub const MICROS: Nanos = 1_000;
-pub const MILLIS: Nanos = 1_000_000;
-pub const SECONDS: Nanos = 1_000_000_000;
+pub(crate) const MICROS: Nanos = 1_000;
+pub(crate) const MILLIS: Nanos = 1_000_000;
+pub(crate) const SECONDS: Nanos = 1_000_000_000;
 
 impl Plan {
     /// Draws the parameters that the options leave open.
-    pub fn draw(options: &Options, random: &mut Random) -> Self {
+    pub(crate) fn draw(options: &Options, random: &mut Random) -> Self {
         let members = random.weighted(&[(1, 1), (6, 3), (3, 5)]);
         let clients = random.within(3..9) as usize;
         let fault_secs = random.within(4..16);

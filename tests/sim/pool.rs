@@ -12,7 +12,7 @@ use std::{
 use futures_util::{Stream, future::LocalBoxFuture, stream::FuturesUnordered};
 
 /// A set of tasks. Dropping it drops unfinished tasks, as the end of a process does.
-pub struct Pool {
+pub(crate) struct Pool {
     running: FuturesUnordered<LocalBoxFuture<'static, ()>>,
     woken: Arc<Woken>,
     waker: Waker,
@@ -28,24 +28,24 @@ impl Wake for Woken {
 }
 
 impl Pool {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let woken = Arc::<Woken>::default();
         Self { running: FuturesUnordered::new(), waker: Arc::clone(&woken).into(), woken }
     }
 
     /// Adds a task. It starts at the next [`Self::run`].
-    pub fn spawn(&mut self, work: impl Future<Output = ()> + 'static) {
+    pub(crate) fn spawn(&mut self, work: impl Future<Output = ()> + 'static) {
         self.running.push(Box::pin(work));
         self.woken.0.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether a task was woken.
-    pub fn has_work(&self) -> bool {
+    pub(crate) fn has_work(&self) -> bool {
         self.woken.0.load(Ordering::Relaxed)
     }
 
     /// Runs all woken tasks until each of them waits.
-    pub fn run(&mut self) {
+    pub(crate) fn run(&mut self) {
         while self.woken.0.swap(false, Ordering::Relaxed) {
             let mut cx = Context::from_waker(&self.waker);
             // A completed task may have woken others.

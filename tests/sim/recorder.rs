@@ -16,7 +16,7 @@ const BYTES_PER_READ: usize = 1 << 20;
 
 /// What members have applied so far, and the findings.
 #[derive(Default)]
-pub struct Recorder {
+pub(crate) struct Recorder {
     pub ledger: Ledger,
     pub configurations: Configurations,
     /// Term and checksum of each applied entry.
@@ -34,12 +34,12 @@ pub struct Recorder {
 
 impl Recorder {
     /// `applied_log` is set in runs with users.
-    pub fn new(applied_log: Option<AppliedLog>) -> Self {
+    pub(crate) fn new(applied_log: Option<AppliedLog>) -> Self {
         Self { applied_log, ..Self::default() }
     }
 
     /// Compares a member with the others after one of its steps.
-    pub fn check_member(&mut self, member: &mut Member, now: Nanos) {
+    pub(crate) fn check_member(&mut self, member: &mut Member, now: Nanos) {
         let id = member.id;
         let Some(process) = &mut member.process else { return };
         let status = process.assembly.server.node().status();
@@ -118,7 +118,7 @@ impl Recorder {
     }
 
     /// Checks that applied entries in the members' logs are the ones that were applied.
-    pub fn check_logs(&mut self, members: &[Member]) {
+    pub(crate) fn check_logs(&mut self, members: &[Member]) {
         for member in members {
             for entry in member.disk.log_entries() {
                 let fact = (entry.term, crc32c::crc32c(&entry.data));

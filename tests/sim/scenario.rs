@@ -68,7 +68,7 @@ pub enum Scenario {
 }
 
 impl Scenario {
-    pub const ALL: [Self; 23] = [
+    pub(crate) const ALL: [Self; 23] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,

@@ -17,7 +17,7 @@ use quorate_verify::{
 };
 
 /// The user with all permissions.
-pub const ROOT: &str = "root";
+pub(crate) const ROOT: &str = "root";
 /// Limit of tokens that clients share.
 const TOKENS_MAX: usize = 12;
 /// Limit of remembered passwords for a user, one of which may be valid.
@@ -27,7 +27,7 @@ const LOGIN_PAUSE: u32 = 6;
 
 /// Passwords and tokens that all clients share.
 #[derive(Default)]
-pub struct KnownCredentials {
+pub(crate) struct KnownCredentials {
     /// Newest last.
     passwords: BTreeMap<String, Vec<String>>,
     tokens: VecDeque<String>,
@@ -35,7 +35,7 @@ pub struct KnownCredentials {
 
 impl KnownCredentials {
     /// Adds a password that a request is about to set.
-    pub fn add_candidate(&mut self, user: &str, password: &str) {
+    pub(crate) fn add_candidate(&mut self, user: &str, password: &str) {
         let own = self.passwords.entry(user.to_owned()).or_default();
         own.push(password.to_owned());
         if own.len() > PASSWORDS_MAX {
@@ -44,7 +44,7 @@ impl KnownCredentials {
     }
 
     /// Records whether the password was set. If so, the user's other passwords are forgotten.
-    pub fn resolve_candidate(&mut self, user: &str, password: &str, accepted: bool) {
+    pub(crate) fn resolve_candidate(&mut self, user: &str, password: &str, accepted: bool) {
         let own = self.passwords.entry(user.to_owned()).or_default();
         own.retain(|known| (known == password) == accepted);
     }
@@ -58,7 +58,7 @@ impl KnownCredentials {
 }
 
 /// The user that a client acts as, and its token.
-pub struct Session {
+pub(crate) struct Session {
     random: Random,
     credentials: Rc<RefCell<KnownCredentials>>,
     /// Number of user names.
@@ -72,7 +72,7 @@ pub struct Session {
 
 impl Session {
     /// A session that changes its user from time to time.
-    pub fn changing_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
+    pub(crate) fn changing_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
         let mut session =
             Self { random, credentials, user_count, user: String::new(), is_root: false, token: None, login_pause: 0 };
         session.choose_user();
@@ -80,7 +80,7 @@ impl Session {
     }
 
     /// A session of an administrator.
-    pub fn root_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
+    pub(crate) fn root_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
         Self { random, credentials, user_count, user: ROOT.into(), is_root: true, token: None, login_pause: 0 }
     }
 
@@ -92,7 +92,7 @@ impl Session {
     }
 
     /// Returns the next request to the Auth service, if one is due.
-    pub fn next(&mut self) -> Option<Call> {
+    pub(crate) fn next(&mut self) -> Option<Call> {
         self.login_pause = self.login_pause.saturating_sub(1);
         if self.token.is_none() && self.login_pause == 0 {
             let known = self.credentials.borrow().passwords.get(&self.user).cloned().unwrap_or_default();
@@ -124,7 +124,7 @@ impl Session {
 
     /// Returns the token for the next request: mostly its own, sometimes that of another client, or
     /// none.
-    pub fn next_token(&mut self) -> Option<String> {
+    pub(crate) fn next_token(&mut self) -> Option<String> {
         let credentials = self.credentials.borrow();
         match self.random.below(100) {
             0..=3 if !self.is_root && !credentials.tokens.is_empty() => {
@@ -136,7 +136,7 @@ impl Session {
     }
 
     /// Updates the session from the outcome of a request that was sent with `used_token`.
-    pub fn observe(&mut self, call: &Call, used_token: Option<&String>, outcome: &Outcome) {
+    pub(crate) fn observe(&mut self, call: &Call, used_token: Option<&String>, outcome: &Outcome) {
         match (call, outcome) {
             (Call::Auth(AuthCall::UserAdd(request)), Outcome::Answered(_)) => {
                 self.credentials.borrow_mut().resolve_candidate(&request.name, &request.password, true);
@@ -162,11 +162,11 @@ impl Session {
 }
 
 /// Returns the name of a user.
-pub fn user(number: usize) -> String {
+pub(crate) fn user(number: usize) -> String {
     format!("u{number}")
 }
 
 /// Returns the name of a role.
-pub fn role(number: usize) -> String {
+pub(crate) fn role(number: usize) -> String {
     format!("r{number}")
 }

@@ -16,7 +16,7 @@ use quorate_core::{
 
 /// Replaces the links to other members. The cluster's event loop delivers what is collected here.
 #[derive(Default)]
-pub struct SimulatedTransport {
+pub(crate) struct SimulatedTransport {
     pub messages: Mutex<Vec<wire::Message>>,
     pub leader_calls: Mutex<Vec<LeaderCall>>,
     links: Mutex<Links>,
@@ -36,14 +36,14 @@ struct Links {
 }
 
 /// A request to the leader.
-pub struct LeaderCall {
+pub(crate) struct LeaderCall {
     pub leader: u64,
     pub request: LeaderRequest,
 }
 
 /// The request and where its result goes. Dropping the sender reports that the leader is
 /// unreachable.
-pub enum LeaderRequest {
+pub(crate) enum LeaderRequest {
     RenewLeases(Vec<i64>, oneshot::Sender<Result<Vec<i64>, tonic::Status>>),
     PromoteMember(u64, oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>),
     LeaseTimeToLive(i64, bool, oneshot::Sender<Result<wire::LeaseTimeToLiveReply, tonic::Status>>),
@@ -52,7 +52,7 @@ pub enum LeaderRequest {
 impl SimulatedTransport {
     /// Sets whether a member is connected: `now` is the present time, or `None` if it is not. An
     /// existing connection keeps its start time. Returns whether the connection is new.
-    pub fn set_connected(&self, member: u64, now: Option<Instant>) -> bool {
+    pub(crate) fn set_connected(&self, member: u64, now: Option<Instant>) -> bool {
         let mut links = self.links.lock();
         let was = links.connected.contains_key(&member);
         match now {
@@ -66,7 +66,7 @@ impl SimulatedTransport {
     }
 
     /// Records that a message of this member has arrived.
-    pub fn add_caller(&self, member: u64) {
+    pub(crate) fn add_caller(&self, member: u64) {
         self.links.lock().callers.insert(member);
     }
 

@@ -25,7 +25,7 @@ use quorate_verify::history::{Answer, Call, Outcome};
 /// Limit of leases that a client holds.
 const LEASES_MAX: usize = 4;
 
-pub struct Client {
+pub(crate) struct Client {
     pub id: u32,
     /// Position of the member that receives its requests.
     pub member: usize,
@@ -57,7 +57,7 @@ const EVERYTHING: (&[u8], &[u8]) = (b"\0", b"\0");
 const COMPACT_KEY: &[u8] = b"compact_rev_key";
 
 impl Client {
-    pub fn new(id: u32, plan: &Plan, random: &mut Random) -> Self {
+    pub(crate) fn new(id: u32, plan: &Plan, random: &mut Random) -> Self {
         Self {
             id,
             member: random.below(plan.members),
@@ -79,7 +79,7 @@ impl Client {
     }
 
     /// Returns the client's next request.
-    pub fn next(&mut self) -> Call {
+    pub(crate) fn next(&mut self) -> Call {
         if let Some(call) = self.session.as_mut().and_then(Session::next) {
             return call;
         }
@@ -111,13 +111,13 @@ impl Client {
     }
 
     /// Returns the token for the next request.
-    pub fn next_token(&mut self) -> Option<String> {
+    pub(crate) fn next_token(&mut self) -> Option<String> {
         self.session.as_mut().and_then(Session::next_token)
     }
 
     /// Updates what the client knows, from the outcome of a request that was sent with
     /// `used_token`.
-    pub fn observe(&mut self, call: &Call, used_token: Option<&String>, outcome: &Outcome) {
+    pub(crate) fn observe(&mut self, call: &Call, used_token: Option<&String>, outcome: &Outcome) {
         if let Some(session) = &mut self.session {
             session.observe(call, used_token, outcome);
         }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
     storage::{
-        ActivityRequest, ActivityResponse, ListQuotasRequest, PrefixQuotas, Quota, RepairRequest, RepairResponse, UsageRequest,
+        ActivityRequest, ActivityResponse, ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest,
         UsageResponse, storage_server,
     },
 };
@@ -27,7 +27,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
     mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
-    quota::PrefixQuotaChange,
+    prefix_quota::PrefixQuotaChange,
     refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
@@ -40,12 +40,12 @@ type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
 
 /// Serves `quorate.storage.Storage`.
 #[derive(Clone)]
-pub struct ExtensionsService {
+pub(crate) struct ExtensionsService {
     server: ServerHandle,
 }
 
 impl ExtensionsService {
-    pub fn new(server: ServerHandle) -> Self {
+    pub(crate) fn new(server: ServerHandle) -> Self {
         Self { server }
     }
 
@@ -70,8 +70,8 @@ impl ExtensionsService {
         .await
     }
 
-    fn quotas(&self) -> Response<PrefixQuotas> {
-        Response::new(PrefixQuotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
+    fn quotas(&self) -> Response<Quotas> {
+        Response::new(Quotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
     }
 
     /// Checks that the connected voters are a quorum without `member`.
@@ -130,7 +130,7 @@ impl storage_server::Storage for ExtensionsService {
         Ok(Response::new(self.server.activity().observe(depth as usize, end).await?))
     }
 
-    async fn set_quota(&self, request: Request<Quota>) -> Result<Response<PrefixQuotas>, Status> {
+    async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
         let (credentials, quota) = accept_request(&self.server, request)?;
         let caller =
             audited::check(&self.server, &credentials, || Change::plain("quota"), credentials.require_root(&self.server)).await?;
@@ -145,7 +145,7 @@ impl storage_server::Storage for ExtensionsService {
         Ok(self.quotas())
     }
 
-    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<PrefixQuotas>, Status> {
+    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<Quotas>, Status> {
         let (credentials, ListQuotasRequest {}) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         self.server.linearizable().await?;

@@ -7,10 +7,10 @@ use tonic_health::{
 };
 
 /// Serves `grpc.health.v1.Health`.
-pub struct HealthCheck(HealthService);
+pub(crate) struct HealthCheck(HealthService);
 
 impl HealthCheck {
-    pub fn new(reporter: HealthReporter) -> Self {
+    pub(crate) fn new(reporter: HealthReporter) -> Self {
         Self(HealthService::from_health_reporter(reporter))
     }
 }

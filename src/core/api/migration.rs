@@ -13,12 +13,12 @@ use quorate_state::{
 
 /// Serves `quorate.migration.Migration`.
 #[derive(Clone)]
-pub struct MigrationService {
+pub(crate) struct MigrationService {
     server: ServerHandle,
 }
 
 impl MigrationService {
-    pub fn new(server: ServerHandle) -> Self {
+    pub(crate) fn new(server: ServerHandle) -> Self {
         Self { server }
     }
 }

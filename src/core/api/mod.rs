@@ -24,18 +24,18 @@
 //! [`health_facts`] provides the data for the HTTP health checks and metrics in
 //! [`super::listener::http`].
 
-pub mod auth;
-pub mod cluster;
-pub mod coordination;
-pub mod extensions;
-pub mod grpc;
-pub mod health_check;
-pub mod http;
-pub mod json_gateway;
-pub mod kv;
-pub mod lease;
-pub mod maintenance;
-pub mod migration;
-pub mod reflection;
-pub mod v2;
-pub mod watch;
+pub(crate) mod auth;
+pub(crate) mod cluster;
+pub(crate) mod coordination;
+pub(crate) mod extensions;
+pub(crate) mod grpc;
+pub(crate) mod health_check;
+pub(crate) mod http;
+pub(crate) mod json_gateway;
+pub(crate) mod kv;
+pub(crate) mod lease;
+pub(crate) mod maintenance;
+pub(crate) mod migration;
+pub(crate) mod reflection;
+pub(crate) mod v2;
+pub(crate) mod watch;

@@ -15,7 +15,7 @@ type Call = Arc<dyn Fn(Request<Body>) -> ResponseFuture + Send + Sync>;
 
 /// Serves the reflection service in versions `v1` and `v1alpha`.
 #[derive(Clone)]
-pub struct ReflectionService {
+pub(crate) struct ReflectionService {
     v1: Call,
     v1alpha: Call,
 }
@@ -25,7 +25,7 @@ impl ReflectionService {
     ///
     /// # Panics
     /// If the compiled-in descriptors are damaged, which a test excludes.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let builder = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(quorate_proto::PUBLIC_DESCRIPTORS)
@@ -41,7 +41,7 @@ impl ReflectionService {
     }
 
     /// Serves one call.
-    pub fn call<B>(&self, request: Request<B>) -> ResponseFuture
+    pub(crate) fn call<B>(&self, request: Request<B>) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes> + Send + 'static,
         B::Error: Into<StdError> + Send + 'static,

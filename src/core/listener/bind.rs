@@ -41,7 +41,7 @@ pub enum ListenError {
 }
 
 /// A bound address. The file of a unix socket is removed on drop.
-pub struct Listener {
+pub(crate) struct Listener {
     socket: Socket,
     /// The URL from the configuration, with the actual port if it was 0.
     url: String,
@@ -70,7 +70,7 @@ impl Listener {
     ///
     /// Errors name the flag that the URLs came from (`flag`) and the TLS flags, which begin with
     /// `prefix`. URLs with and without TLS may share an address.
-    pub fn bind_all(
+    pub(crate) fn bind_all(
         urls: &[ListenUrl],
         (flag, prefix): (&'static str, &'static str),
         tls: Option<&Arc<ServerTls>>,
@@ -99,7 +99,7 @@ impl Listener {
     }
 
     /// Binds one address without TLS.
-    pub fn bind(url: &ListenUrl, flag: &'static str, config: &ServerConfig) -> Result<Self, ListenError> {
+    pub(crate) fn bind(url: &ListenUrl, flag: &'static str, config: &ServerConfig) -> Result<Self, ListenError> {
         let failed = |source: io::Error| match source.kind() {
             io::ErrorKind::AddrInUse => ListenError::InUse { flag, url: url.text.clone() },
             _ => ListenError::Failed { flag, url: url.text.clone(), source },
@@ -124,13 +124,13 @@ impl Listener {
     }
 
     /// The URL with the actual port.
-    pub fn url(&self) -> &str {
+    pub(crate) fn url(&self) -> &str {
         &self.url
     }
 
     /// The bound TCP address. `None` for a unix socket.
     #[cfg(test)]
-    pub fn local_addr(&self) -> Option<SocketAddr> {
+    pub(crate) fn local_addr(&self) -> Option<SocketAddr> {
         match &self.socket {
             Socket::Tcp(listener) => listener.local_addr().ok(),
             Socket::Unix { .. } => None,
@@ -138,7 +138,7 @@ impl Listener {
     }
 
     /// Converts the socket for the peer protocol, which accepts connections itself.
-    pub fn into_peer(self) -> PeerListener {
+    pub(crate) fn into_peer(self) -> PeerListener {
         let peer: PeerListener = match self.socket {
             Socket::Tcp(listener) => listener.into(),
             Socket::Unix { listener, _file } => {

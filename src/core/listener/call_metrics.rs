@@ -34,7 +34,7 @@ const PREFIX_BYTES: usize = 5;
 
 /// All methods of the public services, read from their descriptors, and those of the health
 /// service.
-pub fn methods() -> Vec<GrpcMethod> {
+pub(crate) fn methods() -> Vec<GrpcMethod> {
     let set = prost_types::FileDescriptorSet::decode(quorate_proto::PUBLIC_DESCRIPTORS)
         .expect("the build script encoded these descriptors");
     let mut methods = vec![
@@ -63,7 +63,7 @@ pub fn methods() -> Vec<GrpcMethod> {
 const HEALTH: &str = "grpc.health.v1.Health";
 
 /// A call in progress. If it is dropped before it has ended, it counts as cancelled or timed out.
-pub struct Call {
+pub(crate) struct Call {
     method: Arc<MethodMetrics>,
     /// `None` once the call has ended.
     report: Option<CallReport>,
@@ -75,7 +75,7 @@ pub struct Call {
 
 impl Call {
     /// Counts the start of a call. Returns `None` if no method has its path.
-    pub fn begin<B>(metrics: &Metrics, reports: &Arc<CallReports>, request: &Request<B>) -> Option<Self> {
+    pub(crate) fn begin<B>(metrics: &Metrics, reports: &Arc<CallReports>, request: &Request<B>) -> Option<Self> {
         let method = metrics.grpc.find(request.uri().path())?.clone();
         method.started.inc();
         let version = request.headers().get("client-api-version").and_then(|version| version.to_str().ok());
@@ -93,7 +93,7 @@ impl Call {
     }
 
     /// The record of its stages.
-    pub fn stages(&self) -> Option<Stages> {
+    pub(crate) fn stages(&self) -> Option<Stages> {
         self.report.as_ref().map(|report| report.stages.clone())
     }
 
@@ -201,7 +201,7 @@ impl MessageMetrics {
 ///
 /// If the method takes a single message, the body must end with it. Any further byte ends the call
 /// with an error.
-pub struct RequestBody<B> {
+pub(crate) struct RequestBody<B> {
     inner: B,
     tally: Option<MessageMetrics>,
     /// The method takes a single message. It is complete at the end of the body.
@@ -216,7 +216,7 @@ pub struct RequestBody<B> {
 
 impl<B> RequestBody<B> {
     /// Without a `call`, nothing is counted.
-    pub fn new(
+    pub(crate) fn new(
         inner: B,
         headers: &HeaderMap,
         call: Option<&Call>,
@@ -283,14 +283,14 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for RequestBody<
 }
 
 /// The body of a response. Counts messages while they are sent.
-pub struct ResponseBody<B> {
+pub(crate) struct ResponseBody<B> {
     inner: B,
     counting: Option<(Call, MessageMetrics)>,
 }
 
 impl<B> ResponseBody<B> {
     /// `headers` contain the status code if the call failed at once and has no body.
-    pub fn new(inner: B, headers: &HeaderMap, call: Option<Call>, metrics: &Metrics) -> Self {
+    pub(crate) fn new(inner: B, headers: &HeaderMap, call: Option<Call>, metrics: &Metrics) -> Self {
         let counting = call.map(|mut call| {
             if let Some(code) = code_in(headers) {
                 call.end(code);

@@ -24,7 +24,7 @@ use crate::{
 const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
 
 /// Where calls are reported.
-pub struct CallReports {
+pub(crate) struct CallReports {
     /// `--warning-unary-request-duration`.
     slow_after: Duration,
     lines: LogLimit,
@@ -32,7 +32,7 @@ pub struct CallReports {
 }
 
 /// The report of a call in progress.
-pub struct CallReport {
+pub(crate) struct CallReport {
     reports: Arc<CallReports>,
     client: Arc<str>,
     start: Instant,
@@ -41,12 +41,12 @@ pub struct CallReport {
 }
 
 impl CallReports {
-    pub fn new(slow_after: Duration, traces: Option<Arc<Traces>>) -> Self {
+    pub(crate) fn new(slow_after: Duration, traces: Option<Arc<Traces>>) -> Self {
         Self { slow_after, lines: LogLimit::default(), traces }
     }
 
     /// Begins the report of a call from the address `client`.
-    pub fn begin(self: &Arc<Self>, method: &MethodMetrics, headers: &HeaderMap, client: Arc<str>) -> CallReport {
+    pub(crate) fn begin(self: &Arc<Self>, method: &MethodMetrics, headers: &HeaderMap, client: Arc<str>) -> CallReport {
         let span = self.traces.as_ref().and_then(|traces| traces.begin(&method.name, headers, &client)).map(Box::new);
         let start = clock::now();
         CallReport { reports: Arc::clone(self), client, start, stages: Stages::new(start), span }
@@ -54,12 +54,12 @@ impl CallReports {
 }
 
 impl CallReport {
-    pub fn elapsed(&self) -> Duration {
+    pub(crate) fn elapsed(&self) -> Duration {
         clock::now() - self.start
     }
 
     /// Reports the end of the call, and returns how long it took.
-    pub fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
+    pub(crate) fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
         let (end, is_unary) = (clock::now(), method.kind == CallKind::Unary);
         if let Some(span) = self.span.take() {
             span.end(code, &if is_unary { self.stages.durations(end) } else { Vec::new() });

@@ -9,7 +9,7 @@ use crate::security::users::Source;
 
 /// Information about a connection that does not depend on its requests.
 #[derive(Debug)]
-pub struct ConnectionInfo {
+pub(crate) struct ConnectionInfo {
     /// The client's address, for logs.
     pub address: Arc<str>,
     /// The client's address as failed logins are counted.
@@ -22,12 +22,12 @@ pub struct ConnectionInfo {
 /// Work that continues on a connection after its last HTTP request has changed the protocol. The
 /// connection keeps its slot meanwhile.
 #[derive(Default)]
-pub struct AfterUpgrade(Mutex<Option<UpgradedWork>>);
+pub(crate) struct AfterUpgrade(Mutex<Option<UpgradedWork>>);
 
 type UpgradedWork = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl AfterUpgrade {
-    pub fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
         *self.0.lock() = Some(Box::pin(work));
     }
 

@@ -44,7 +44,7 @@ const RESPONSE_BYTES: usize = 2 * 1024;
 
 /// Why the server closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CloseReason {
+pub(crate) enum CloseReason {
     #[error("it was idle for longest, and there are no more free connections")]
     Idle,
     #[error("it did not read its responses, and memory for responses was short")]
@@ -53,7 +53,7 @@ pub enum CloseReason {
 
 impl CloseReason {
     /// Label for the metric `connections_closed`.
-    pub fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Idle => "idle",
             Self::Unread => "unread",
@@ -62,7 +62,7 @@ impl CloseReason {
 }
 
 /// All open client connections.
-pub struct Connections {
+pub(crate) struct Connections {
     open: Mutex<Vec<OpenConnection>>,
     shared: Arc<Shared>,
 }
@@ -103,7 +103,7 @@ impl OpenConnection {
 
 impl Connections {
     /// Unread responses count in `budget`. Calls may use about `calls_bytes` of memory.
-    pub fn new(budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
+    pub(crate) fn new(budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
         let calls_max = (calls_bytes / CALL_BYTES).clamp(CALLS_MIN, CALLS_MAX);
         Self::with_calls_max(budget, calls_max)
     }
@@ -114,7 +114,7 @@ impl Connections {
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
     /// receiver gets a reason.
-    pub fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
+    pub(crate) fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
         let usage = Arc::new(ConnectionUsage {
             shared: Arc::clone(&self.shared),
             calls: Arc::default(),
@@ -130,7 +130,7 @@ impl Connections {
     }
 
     /// Closes the connection that has been idle for longest, if there is one.
-    pub fn close_idlest(&self) {
+    pub(crate) fn close_idlest(&self) {
         let mut open = self.open.lock();
         let is_idle = |at: &usize| open[*at].idle_checks >= IDLE_CHECKS_MIN && open[*at].usage.calls() == 0;
         if let Some(idlest) = (0..open.len()).filter(is_idle).max_by_key(|at| open[*at].idle_checks) {
@@ -139,7 +139,7 @@ impl Connections {
     }
 
     /// Checks all connections periodically, until the future is dropped.
-    pub async fn check_periodically(&self) {
+    pub(crate) async fn check_periodically(&self) {
         loop {
             sleep(CHECK_PERIOD).await;
             self.check();
@@ -190,7 +190,7 @@ impl fmt::Debug for ConnectionUsage {
 }
 
 /// A call in progress.
-pub struct ActiveCall {
+pub(crate) struct ActiveCall {
     _counted: [Arc<()>; 2],
 }
 
@@ -201,11 +201,11 @@ impl ConnectionUsage {
 
     /// Whether streams must send nothing more, because this connection has much unread data and memory
     /// is short.
-    pub fn is_congested(&self) -> bool {
+    pub(crate) fn is_congested(&self) -> bool {
         self.unread_bytes() > self.shared.budget.large_bytes() && self.shared.budget.excess() > 0
     }
 
-    pub fn unread_bytes(&self) -> usize {
+    pub(crate) fn unread_bytes(&self) -> usize {
         self.unread_bytes.load(Ordering::Relaxed)
     }
 
@@ -214,7 +214,7 @@ impl ConnectionUsage {
     /// Returns `None` if this connection has as many calls as all connections together may still
     /// begin. One greedy client gets half of all calls, two get a third each, so there are always
     /// some left for others.
-    pub fn begin_call(&self) -> Option<ActiveCall> {
+    pub(crate) fn begin_call(&self) -> Option<ActiveCall> {
         let all = &self.shared.calls;
         let free = self.shared.calls_max.saturating_sub(Arc::strong_count(all) - 1);
         (self.calls() < free).then(|| ActiveCall { _counted: [Arc::clone(&self.calls), Arc::clone(all)] })
@@ -231,19 +231,19 @@ impl ConnectionUsage {
     }
 
     /// Counts a part of a response until the client has read it.
-    pub fn count_unread(self: &Arc<Self>, data: Bytes) -> UnreadData {
+    pub(crate) fn count_unread(self: &Arc<Self>, data: Bytes) -> UnreadData {
         UnreadData { _charge: self.charge(data.len() + RESPONSE_BYTES), data, usage: Arc::clone(self) }
     }
 
     /// Counts memory for responses until the result is dropped.
-    pub fn charge(self: &Arc<Self>, bytes: usize) -> UnreadCharge {
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> UnreadCharge {
         self.unread_bytes.fetch_add(bytes, Ordering::Relaxed);
         UnreadCharge { bytes, usage: Arc::clone(self), _charge: self.shared.budget.charge(bytes) }
     }
 }
 
 /// Memory that a connection uses for responses.
-pub struct UnreadCharge {
+pub(crate) struct UnreadCharge {
     bytes: usize,
     usage: Arc<ConnectionUsage>,
     _charge: BudgetCharge,
@@ -256,7 +256,7 @@ impl Drop for UnreadCharge {
 }
 
 /// A part of a response. The transport drops it when the client has read it.
-pub struct UnreadData {
+pub(crate) struct UnreadData {
     data: Bytes,
     usage: Arc<ConnectionUsage>,
     _charge: UnreadCharge,

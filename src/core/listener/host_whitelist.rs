@@ -13,15 +13,15 @@ use http::{
 use http_body_util::Full;
 
 /// The allowed names. If empty, all are allowed.
-pub struct HostWhitelist(Vec<String>);
+pub(crate) struct HostWhitelist(Vec<String>);
 
 impl HostWhitelist {
-    pub fn new(allowed: &[String]) -> Self {
+    pub(crate) fn new(allowed: &[String]) -> Self {
         Self(allowed.to_vec())
     }
 
     /// Returns an error response if the request's host name is not allowed.
-    pub fn refuse<B>(&self, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
+    pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
         if self.0.is_empty() {
             return None;
         }

@@ -25,7 +25,7 @@ use super::accept::BoxError;
 use crate::{limits, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
-pub trait HealthFacts: Send + Sync + 'static {
+pub(crate) trait HealthFacts: Send + Sync + 'static {
     /// Reads one key from this member's own data. The response contains the error's text.
     fn serializable_read(&self) -> FactFuture<'_>;
     /// Reads one key with confirmation by the quorum, within the request timeout. The response
@@ -44,11 +44,11 @@ pub trait HealthFacts: Send + Sync + 'static {
 }
 
 /// Result of a read for a health check.
-pub type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
+pub(crate) type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
 
 /// Kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AlarmKind {
+pub(crate) enum AlarmKind {
     NoSpace,
     Corrupt,
 }
@@ -63,19 +63,19 @@ impl AlarmKind {
 }
 
 const TEXT: &str = "text/plain; charset=utf-8";
-pub const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// Body of an HTTP response: in one piece, or a stream.
-pub type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
+pub(crate) type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 
 /// Answers the HTTP requests of a listener that are not gRPC. It is cloned for each request.
-pub trait HttpHandler<B>: Clone + Send + 'static {
+pub(crate) trait HttpHandler<B>: Clone + Send + 'static {
     fn handle(self, request: Request<B>) -> impl Future<Output = Response<Body>> + Send;
 }
 
 /// Serves the paths above.
 #[derive(Clone)]
-pub struct HttpService {
+pub(crate) struct HttpService {
     facts: Arc<dyn HealthFacts>,
     metrics: Arc<Metrics>,
     /// The command line as JSON, for `/debug/vars`. The caller must remove passwords.
@@ -110,13 +110,13 @@ impl Check {
 impl HttpService {
     /// `command_line` is visible to everyone who can reach the port, so it must not contain
     /// secrets.
-    pub fn new(facts: Arc<dyn HealthFacts>, metrics: Arc<Metrics>, command_line: &[String]) -> Self {
+    pub(crate) fn new(facts: Arc<dyn HealthFacts>, metrics: Arc<Metrics>, command_line: &[String]) -> Self {
         let quoted: Vec<String> = command_line.iter().map(|word| quote(word)).collect();
         Self { facts, metrics, command_line: format!("[{}]", quoted.join(",")).into(), scrape: Arc::default() }
     }
 
     /// Handles a request. Its body is ignored.
-    pub async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
+    pub(crate) async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
         let (method, path, query) = (request.method(), request.uri().path(), request.uri().query().unwrap_or(""));
         if path == "/metrics" {
             let _turn = self.scrape.lock().await;
@@ -259,7 +259,7 @@ fn parameters(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)>
 }
 
 /// A response in one piece.
-pub fn complete(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response<Body> {
+pub(crate) fn complete(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response<Body> {
     let mut response = Response::new(Either::Left(Full::new(body.into())));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -267,7 +267,7 @@ pub fn complete(status: StatusCode, content_type: &'static str, body: impl Into<
 }
 
 /// An error in the format of Go's HTTP server: text, newline, and `nosniff`.
-pub fn failure(status: StatusCode, text: &str) -> Response<Body> {
+pub(crate) fn failure(status: StatusCode, text: &str) -> Response<Body> {
     let mut response = complete(status, TEXT, format!("{text}\n"));
     response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
@@ -289,14 +289,14 @@ fn quote(text: &str) -> String {
 }
 
 /// Whether a request is gRPC. Only HTTP/2 carries it.
-pub fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
+pub(crate) fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
     version == http::Version::HTTP_2
         && headers.get(CONTENT_TYPE).is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// A result that is available at once.
 #[cfg(test)]
-pub fn known<'a>(fact: Result<(), String>) -> FactFuture<'a> {
+pub(crate) fn known<'a>(fact: Result<(), String>) -> FactFuture<'a> {
     Box::pin(std::future::ready(fact))
 }
 

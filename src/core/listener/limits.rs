@@ -34,7 +34,7 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Limits for client connections, and the state needed to enforce them.
 #[derive(Clone)]
-pub struct ConnectionLimits {
+pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
     pub(super) streams_max: u32,
     pub(super) ping_interval: Option<Duration>,
@@ -52,7 +52,7 @@ pub struct ConnectionLimits {
 impl ConnectionLimits {
     /// Takes the limits from the configuration and the number of file descriptors. Unread responses
     /// count in `budget`. Calls may use about `calls_bytes` of memory.
-    pub fn new(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
+    pub(crate) fn new(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
         let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
         Self::with_slots(config, budget, calls_bytes, connections.min(Semaphore::MAX_PERMITS))
     }
@@ -77,13 +77,13 @@ impl ConnectionLimits {
     }
 
     /// Sends sampled calls to `traces`.
-    pub fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
+    pub(crate) fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
         Self { reports: Arc::new(CallReports::new(config.warning_unary_request_duration, traces)), ..self }
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the
     /// listeners.
-    pub fn enforce_limits(&self) -> impl Future<Output = ()> + use<> {
+    pub(crate) fn enforce_limits(&self) -> impl Future<Output = ()> + use<> {
         let connections = Arc::clone(&self.connections);
         async move { connections.check_periodically().await }
     }

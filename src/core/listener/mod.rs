@@ -21,19 +21,19 @@
 //! [`call_metrics`] counts gRPC calls and messages. [`rejections`] and [`call_reports`] write to
 //! the log, a limited number of lines per second. [`traces`] sends sampled calls to a collector.
 
-pub mod accept;
+pub(crate) mod accept;
 mod bind;
-pub mod call_metrics;
-pub mod call_reports;
-pub mod connection_info;
-pub mod connections;
-pub mod grpc_timeout;
+pub(crate) mod call_metrics;
+pub(crate) mod call_reports;
+pub(crate) mod connection_info;
+pub(crate) mod connections;
+pub(crate) mod grpc_timeout;
 mod host_whitelist;
-pub mod http;
-pub mod limits;
-pub mod origins;
+pub(crate) mod http;
+pub(crate) mod limits;
+pub(crate) mod origins;
 mod rejections;
-pub mod requests;
+pub(crate) mod requests;
 mod socket;
-pub mod traces;
-pub mod unfinished_requests;
+pub(crate) mod traces;
+pub(crate) mod unfinished_requests;

@@ -10,15 +10,15 @@ use http::{
 
 /// The allowed origins, such as `https://admin.example`. If empty, all are allowed.
 #[derive(Debug, Default)]
-pub struct AllowedOrigins(Vec<String>);
+pub(crate) struct AllowedOrigins(Vec<String>);
 
 impl AllowedOrigins {
-    pub fn new(allowed: &[String]) -> Self {
+    pub(crate) fn new(allowed: &[String]) -> Self {
         Self(allowed.to_vec())
     }
 
     /// Whether a request comes from an allowed origin, or from no web page.
-    pub fn allow(&self, request: &HeaderMap) -> bool {
+    pub(crate) fn allow(&self, request: &HeaderMap) -> bool {
         request.get(ORIGIN).is_none_or(|origin| self.0.is_empty() || self.contains(origin))
     }
 
@@ -28,7 +28,7 @@ impl AllowedOrigins {
 
     /// Adds the headers that allow a browser to show the response to the script. `origin` is that
     /// of the request.
-    pub fn add_headers(&self, origin: Option<HeaderValue>, response: &mut HeaderMap) {
+    pub(crate) fn add_headers(&self, origin: Option<HeaderValue>, response: &mut HeaderMap) {
         let allowed = if self.0.is_empty() {
             HeaderValue::from_static("*")
         } else {

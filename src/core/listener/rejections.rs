@@ -14,19 +14,19 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Limits log lines for events that clients can cause.
 #[derive(Default)]
-pub struct LogLimit(Mutex<LogWindow>);
+pub(crate) struct LogLimit(Mutex<LogWindow>);
 
 impl LogLimit {
     /// Returns `None` if the limit is reached, else the number of lines suppressed since the last
     /// one.
-    pub fn admit(&self) -> Option<u64> {
+    pub(crate) fn admit(&self) -> Option<u64> {
         self.0.lock().admit(clock::now())
     }
 }
 
 /// Logs rejected and closed connections.
 #[derive(Default)]
-pub struct RejectionLog {
+pub(crate) struct RejectionLog {
     lines: LogLimit,
 }
 
@@ -39,14 +39,14 @@ struct LogWindow {
 
 impl RejectionLog {
     /// Logs a rejected connection, or counts it if the limit is reached.
-    pub fn log(&self, remote: &str, error: &str) {
+    pub(crate) fn log(&self, remote: &str, error: &str) {
         if self.admit() {
             tracing::warn!("remote-addr" = remote, error, "rejected connection on client endpoint");
         }
     }
 
     /// Logs that the server closed an accepted connection. The same limit applies.
-    pub fn log_closed(&self, remote: &str, reason: &str) {
+    pub(crate) fn log_closed(&self, remote: &str, reason: &str) {
         if self.admit() {
             tracing::warn!("remote-addr" = remote, reason, "closed connection on client endpoint");
         }

@@ -37,7 +37,7 @@ const HELD_BYTES_MIN: usize = 4 * 1024;
 ///
 /// All requests use the same gRPC services, behind a lock. That is cheaper than cloning them for each
 /// request, since a call only creates the future.
-pub struct RequestHandler<G, H> {
+pub(crate) struct RequestHandler<G, H> {
     pub serves: Serves,
     pub grpc: Mutex<G>,
     pub http: Mutex<H>,
@@ -55,7 +55,7 @@ where
     GB: OutgoingBody,
     H: HttpHandler<Incoming>,
 {
-    pub async fn handle(
+    pub(crate) async fn handle(
         self: Arc<Self>,
         mut request: Request<Incoming>,
         new_call: NewCalls,
@@ -100,7 +100,7 @@ where
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-pub async fn call_grpc<G, B, GB>(
+pub(crate) async fn call_grpc<G, B, GB>(
     grpc: &Mutex<G>,
     metrics: &Metrics,
     limits: &ConnectionLimits,
@@ -120,7 +120,7 @@ where
 }
 
 /// Body of a response. Counts its parts until the client has read them.
-pub struct CountedBody<GB> {
+pub(crate) struct CountedBody<GB> {
     body: Either<ResponseBody<GB>, HttpBody>,
     usage: Arc<ConnectionUsage>,
     /// For the parts that are still in `body`. The transport takes the next part only when the client

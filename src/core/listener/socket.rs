@@ -20,7 +20,7 @@ const READS_PER_TURN: usize = 2;
 /// Each call is a task. If one client opened thousands of calls at once, the tasks of all other
 /// clients would have to wait behind them. So after [`READS_PER_TURN`], the connection is not read
 /// until its calls have started.
-pub struct ClientStream<IO> {
+pub(crate) struct ClientStream<IO> {
     first: Bytes,
     io: IO,
     new_calls: NewCalls,
@@ -29,7 +29,7 @@ pub struct ClientStream<IO> {
 
 /// Counts the calls of a connection that have not started: each holds a clone.
 #[derive(Clone, Default)]
-pub struct NewCalls(Arc<()>);
+pub(crate) struct NewCalls(Arc<()>);
 
 impl NewCalls {
     /// The connection and the service that creates the calls hold one clone each.
@@ -39,7 +39,7 @@ impl NewCalls {
 }
 
 impl<IO> ClientStream<IO> {
-    pub fn new(first: Bytes, io: IO, new_calls: NewCalls) -> Self {
+    pub(crate) fn new(first: Bytes, io: IO, new_calls: NewCalls) -> Self {
         Self { first, io, new_calls, reads: 0 }
     }
 

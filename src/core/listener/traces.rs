@@ -14,7 +14,7 @@ use opentelemetry::{
     propagation::{Extractor, TextMapPropagator},
     trace::{Span, SpanKind, Status, TraceContextExt, Tracer, TracerProvider},
 };
-pub use opentelemetry_otlp::ExporterBuildError as TracesError;
+pub(crate) use opentelemetry_otlp::ExporterBuildError as TracesError;
 use opentelemetry_otlp::{SpanExporter, WithExportConfig};
 use opentelemetry_sdk::{
     Resource,
@@ -31,13 +31,13 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 const HEADER_BYTES_MAX: usize = 512;
 
 /// The exporter of traces.
-pub struct Traces {
+pub(crate) struct Traces {
     provider: SdkTracerProvider,
     tracer: SdkTracer,
 }
 
 /// The span of a call in progress.
-pub struct CallSpan {
+pub(crate) struct CallSpan {
     context: Context,
     tracer: SdkTracer,
     start: SystemTime,
@@ -48,7 +48,7 @@ impl Traces {
     ///
     /// # Errors
     /// If the address is malformed.
-    pub fn start(config: &TracingConfig) -> Result<Self, TracesError> {
+    pub(crate) fn start(config: &TracingConfig) -> Result<Self, TracesError> {
         let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("http://{}", config.address)).build()?;
         let instance = (!config.instance_id.is_empty()).then(|| KeyValue::new("service.instance.id", config.instance_id.clone()));
         let resource = Resource::builder().with_service_name(config.service_name.clone()).with_attributes(instance).build();
@@ -59,7 +59,7 @@ impl Traces {
     }
 
     /// Begins the span of a call such as `etcdserverpb.KV/Put`. `None` if the call is not sampled.
-    pub fn begin(&self, name: &str, headers: &HeaderMap, client: &str) -> Option<CallSpan> {
+    pub(crate) fn begin(&self, name: &str, headers: &HeaderMap, client: &str) -> Option<CallSpan> {
         let parent = TraceContextPropagator::new().extract(&TraceHeaders(headers));
         let start = clock::wall_time();
         let span = self.tracer.span_builder(name.to_owned()).with_kind(SpanKind::Server).with_start_time(start);
@@ -74,7 +74,7 @@ impl Traces {
     }
 
     /// Sends the remaining spans.
-    pub fn shut_down(&self) {
+    pub(crate) fn shut_down(&self) {
         if let Err(error) = self.provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
             tracing::warn!(%error, "the last traces were not sent");
         }
@@ -83,7 +83,7 @@ impl Traces {
 
 impl CallSpan {
     /// Adds the stages of the call, and ends the span with the call's gRPC code.
-    pub fn end(self, code: Code, stages: &[(Stage, Duration)]) {
+    pub(crate) fn end(self, code: Code, stages: &[(Stage, Duration)]) {
         let mut time = self.start;
         for (stage, duration) in stages {
             let span = self.tracer.span_builder(stage.name()).with_start_time(time);

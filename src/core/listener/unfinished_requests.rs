@@ -33,7 +33,7 @@ const BYTES_MAX: usize = 256 * 1024 * 1024;
 const CALL_BYTES: usize = 4096;
 
 /// All requests that wait for the rest of a message.
-pub struct UnfinishedRequests {
+pub(crate) struct UnfinishedRequests {
     table: Mutex<Table>,
     bytes_max: usize,
     complete_within: Duration,
@@ -48,7 +48,7 @@ struct Table {
 }
 
 /// A request that waits for the rest of a message.
-pub struct UnfinishedRequest {
+pub(crate) struct UnfinishedRequest {
     all: Arc<UnfinishedRequests>,
     id: u64,
     cancelled: oneshot::Receiver<()>,
@@ -57,12 +57,12 @@ pub struct UnfinishedRequest {
 
 impl UnfinishedRequests {
     /// `memory_max` is the memory for all clients. It replaces [`BYTES_MAX`] if it is smaller.
-    pub fn new(memory_max: usize) -> Self {
+    pub(crate) fn new(memory_max: usize) -> Self {
         Self { table: Mutex::default(), bytes_max: BYTES_MAX.min(memory_max), complete_within: COMPLETE_WITHIN }
     }
 
     /// Registers a request until the result is dropped.
-    pub fn add(self: &Arc<Self>) -> UnfinishedRequest {
+    pub(crate) fn add(self: &Arc<Self>) -> UnfinishedRequest {
         let (keep, cancelled) = oneshot::channel();
         let mut table = self.table.lock();
         let id = table.next;
@@ -74,7 +74,7 @@ impl UnfinishedRequests {
 
 impl UnfinishedRequest {
     /// Records that `bytes` have arrived. Returns an error when the request is cancelled.
-    pub fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
+    pub(crate) fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
         self.resize(bytes + CALL_BYTES);
         if Pin::new(&mut self.cancelled).poll(cx).is_pending() && self.timeout.as_mut().poll(cx).is_pending() {
             return Poll::Pending;

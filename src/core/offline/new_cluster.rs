@@ -59,7 +59,7 @@ impl NewCluster {
     ///
     /// # Errors
     /// If the state cannot be read or written.
-    pub fn take_over(&self, state: &dyn Durable, point: LogPoint, revision: i64, compacted: bool) -> Result<()> {
+    pub(crate) fn take_over(&self, state: &dyn Durable, point: LogPoint, revision: i64, compacted: bool) -> Result<()> {
         let configuration = Configuration { voters: self.voters(), ..Configuration::default() };
         let applied = AppliedState { index: point.index, term: point.term, configuration };
         clear(state, Table::Member)?;
@@ -96,7 +96,7 @@ pub fn clear(state: &dyn Durable, table: Table) -> Result<()> {
 ///
 /// # Errors
 /// If it cannot be written.
-pub fn start_log(dir: &DataDir, point: LogPoint, term: u64) -> std::result::Result<(), LogFault> {
+pub(crate) fn start_log(dir: &DataDir, point: LogPoint, term: u64) -> std::result::Result<(), LogFault> {
     let log = EngineLog::open(dir.log())?;
     let hard_state = Some(HardState { term: term.max(point.term), vote: 0, commit: point.index });
     log.write(&[LogWrite { reset: Some(point), hard_state, ..LogWrite::default() }])

@@ -39,13 +39,13 @@ use crate::security::tls::{
 const PREFACE_BYTES: usize = 24 + 9;
 
 /// A bound listener of the peer port.
-pub struct PeerListener {
+pub(crate) struct PeerListener {
     bound: Bound,
     tls_access: Option<TlsAccess>,
 }
 
 /// A connection from a member.
-pub struct Connection {
+pub(crate) struct Connection {
     io: IdleTimeout<tls::Stream>,
     /// Set until the HTTP/2 preface has arrived.
     preface: Option<PrefaceWait>,
@@ -86,13 +86,13 @@ impl From<UnixListener> for PeerListener {
 
 impl PeerListener {
     /// Requires a TLS handshake. With `plain`, connections that do not begin one are accepted too.
-    pub fn with_tls(self, tls: Option<Arc<ServerTls>>, plain: bool) -> Self {
+    pub(crate) fn with_tls(self, tls: Option<Arc<ServerTls>>, plain: bool) -> Self {
         Self { tls_access: tls.map(|tls| TlsAccess { tls, plain }), ..self }
     }
 }
 
 /// The connections of several listeners. The stream never ends.
-pub struct Incoming {
+pub(crate) struct Incoming {
     listeners: Vec<PeerListener>,
     /// The listener to poll first: the one after the last that had a connection.
     next: usize,
@@ -123,7 +123,7 @@ struct Opened {
 impl Incoming {
     /// # Errors
     /// `InvalidInput` without any listener.
-    pub fn new(listeners: Vec<PeerListener>, limits: AcceptLimits) -> io::Result<Self> {
+    pub(crate) fn new(listeners: Vec<PeerListener>, limits: AcceptLimits) -> io::Result<Self> {
         if listeners.is_empty() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "no peer listener"));
         }

@@ -12,14 +12,14 @@ use crate::clock;
 
 /// The side that made the connection of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub(crate) enum Side {
     Own,
     Peer,
 }
 
 /// The state of the long-lived streams to one peer.
 #[derive(Default)]
-pub struct Connectivity {
+pub(crate) struct Connectivity {
     state: Mutex<State>,
 }
 
@@ -40,12 +40,12 @@ struct Sides {
 
 impl Connectivity {
     /// Since when streams of both kinds have been up. `None` while one of them is down.
-    pub fn active_since(&self) -> Option<Instant> {
+    pub(crate) fn active_since(&self) -> Option<Instant> {
         self.state.lock().active_since()
     }
 
     /// Records that a stream is up. Returns whether this made the peer connected.
-    pub fn link_up(&self, stream: Route, made_by: Side) -> bool {
+    pub(crate) fn link_up(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
         let was_active = state.active_since().is_some();
         *state.slot(stream, made_by) = Some(clock::now());
@@ -57,7 +57,7 @@ impl Connectivity {
     }
 
     /// Records that a stream was lost. Returns whether this disconnected the peer.
-    pub fn link_down(&self, stream: Route, made_by: Side) -> bool {
+    pub(crate) fn link_down(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
         let was_active = state.active_since().is_some();
         *state.slot(stream, made_by) = None;
@@ -65,7 +65,7 @@ impl Connectivity {
     }
 
     /// Returns whether this is the first failed attempt since the peer was last connected.
-    pub fn first_failure(&self) -> bool {
+    pub(crate) fn first_failure(&self) -> bool {
         !std::mem::replace(&mut self.state.lock().is_outage_logged, true)
     }
 }

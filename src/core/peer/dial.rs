@@ -36,11 +36,11 @@ use crate::{
 };
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
-pub type Client = PeerClient<InterceptedService<Channel, Introduction>>;
+pub(crate) type Client = PeerClient<InterceptedService<Channel, Introduction>>;
 
 /// What this member needs to call others. Cheap to clone.
 #[derive(Clone)]
-pub struct Dialer {
+pub(crate) struct Dialer {
     pub ids: Ids,
     /// Time limit for connecting to one URL.
     pub attempt_timeout: Duration,
@@ -52,7 +52,7 @@ pub struct Dialer {
 
 /// Why no connection was made.
 #[derive(Debug, thiserror::Error)]
-pub enum DialError {
+pub(crate) enum DialError {
     #[error("the peer has no URL")]
     NoUrl,
     #[error("a peer URL is not one that this member can reach: {0}")]
@@ -78,12 +78,12 @@ pub enum DialError {
 impl DialError {
     /// Returns whether an operator must act. Such an error does not go away by waiting, unlike an
     /// outage.
-    pub fn is_refusal(&self) -> bool {
+    pub(crate) fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. } | Self::BadUrl(_) | Self::Removed { .. } | Self::OtherDirectories { .. })
     }
 
     /// Converts the status of a failed call to `url`.
-    pub fn from_status(url: &str, status: &Status) -> Self {
+    pub(crate) fn from_status(url: &str, status: &Status) -> Self {
         let (url, reason) = (url.to_owned(), causes(status));
         if let Some(Removal { by_voter }) = Removal::said_by(status) {
             return Self::Removed { url, by_voter };
@@ -99,7 +99,7 @@ impl DialError {
 
 /// The refusal that a removed member gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Removal {
+pub(crate) struct Removal {
     /// Whether the member that refuses the call is a voter.
     pub by_voter: bool,
 }
@@ -109,7 +109,7 @@ const BY_VOTER: &str = "quorate-votes";
 
 impl Removal {
     /// The status with which the call is refused.
-    pub fn status(self) -> Status {
+    pub(crate) fn status(self) -> Status {
         let mut status = Status::permission_denied("the member has been permanently removed from the cluster");
         if self.by_voter {
             status.metadata_mut().insert(BY_VOTER, MetadataValue::from_static("1"));
@@ -119,14 +119,14 @@ impl Removal {
 
     /// Reads the refusal from the status of a failed call. No other refusal between members uses
     /// this code.
-    pub fn said_by(status: &Status) -> Option<Self> {
+    pub(crate) fn said_by(status: &Status) -> Option<Self> {
         (status.code() == Code::PermissionDenied).then(|| Self { by_voter: status.metadata().contains_key(BY_VOTER) })
     }
 }
 
 /// An established connection.
 #[derive(Debug)]
-pub struct Dialled {
+pub(crate) struct Dialled {
     pub client: Client,
     /// The URL that was used.
     pub url: String,
@@ -141,7 +141,7 @@ pub struct Dialled {
 ///
 /// # Errors
 /// The first refusal, or else the error of the last URL.
-pub async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+pub(crate) async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
         match tokio::time::timeout(dialer.attempt_timeout, dial_one(url, dialer, to, keep_alive_timeout)).await {
@@ -211,7 +211,7 @@ impl Service<Uri> for IdleTimeoutConnector {
 
 /// Returns the text of an error and its causes, without repetitions. Transport errors hide the
 /// useful part in their causes.
-pub fn causes(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
     let mut text = match error.downcast_ref::<Status>() {
         Some(status) => status.message().to_owned(),
         None => error.to_string(),

@@ -28,10 +28,10 @@ use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 
 /// Ids of data directories, by member.
-pub type DirectoryIds = BTreeMap<u64, u64>;
+pub(crate) type DirectoryIds = BTreeMap<u64, u64>;
 
 /// Saves the known ids durably. May block.
-pub type SaveDirectories = Box<dyn Fn(&DirectoryIds) -> Result<(), String> + Send + Sync>;
+pub(crate) type SaveDirectories = Box<dyn Fn(&DirectoryIds) -> Result<(), String> + Send + Sync>;
 
 /// Stands for the cluster among the members, whose ids are never 0.
 const CLUSTER: u64 = 0;
@@ -63,7 +63,7 @@ fn describe(about: &[u64]) -> String {
 
 /// Why no messages may be exchanged on a new connection.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum CompareError {
+pub(crate) enum CompareError {
     #[error(transparent)]
     DirectoryMismatch(#[from] DirectoryMismatch),
     #[error("the ids of data directories can't be written: {0}")]
@@ -71,7 +71,7 @@ pub enum CompareError {
 }
 
 /// The known ids of data directories.
-pub struct Directories {
+pub(crate) struct Directories {
     /// The id of this member.
     own: u64,
     known: Mutex<DirectoryIds>,
@@ -81,22 +81,22 @@ pub struct Directories {
 
 impl Directories {
     /// Starts with the known ids, including that of this member.
-    pub fn new(own: u64, known: DirectoryIds, save: SaveDirectories) -> Self {
+    pub(crate) fn new(own: u64, known: DirectoryIds, save: SaveDirectories) -> Self {
         Self { own, known: Mutex::new(known), save: Mutex::new(save) }
     }
 
     /// Starts without ids: sends none and accepts every peer.
-    pub fn unknown() -> Self {
+    pub(crate) fn unknown() -> Self {
         Self::new(0, DirectoryIds::new(), Box::new(|_| Ok(())))
     }
 
     /// The ids to send to a peer.
-    pub fn announced(&self) -> Vec<wire::Directory> {
+    pub(crate) fn announced(&self) -> Vec<wire::Directory> {
         self.known.lock().iter().map(|(&member, &id)| wire::Directory { member, id }).collect()
     }
 
     /// The random id of this member's data directory. 0 if it has none.
-    pub fn own_id(&self) -> u64 {
+    pub(crate) fn own_id(&self) -> u64 {
         self.known.lock().get(&self.own).copied().unwrap_or_default()
     }
 
@@ -104,7 +104,7 @@ impl Directories {
     ///
     /// # Errors
     /// See [`CompareError`]. A mismatch means that this member has met peers of another cluster.
-    pub async fn set_origin(self: &Arc<Self>, origin: u64) -> Result<(), CompareError> {
+    pub(crate) async fn set_origin(self: &Arc<Self>, origin: u64) -> Result<(), CompareError> {
         self.save_new([(CLUSTER, origin)].into()).await
     }
 
@@ -112,7 +112,7 @@ impl Directories {
     ///
     /// # Errors
     /// See [`CompareError`].
-    pub async fn compare(self: &Arc<Self>, member: u64, announced: &[wire::Directory]) -> Result<(), CompareError> {
+    pub(crate) async fn compare(self: &Arc<Self>, member: u64, announced: &[wire::Directory]) -> Result<(), CompareError> {
         let of_both = announced.iter().filter(|directory| [member, self.own, CLUSTER].contains(&directory.member));
         let theirs: DirectoryIds = of_both.map(|directory| (directory.member, directory.id)).collect();
         self.save_new(theirs).await

@@ -14,7 +14,7 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Why there is no response.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
-pub enum AskError {
+pub(crate) enum AskError {
     /// A server may be running there nevertheless.
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
@@ -29,7 +29,7 @@ pub enum AskError {
 ///
 /// # Errors
 /// See [`AskError`].
-pub async fn ask_cluster(
+pub(crate) async fn ask_cluster(
     url: &str,
     member: u64,
     limit: Duration,

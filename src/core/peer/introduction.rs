@@ -19,21 +19,21 @@ const ACCEPTS_RETURN_PATH: &str = "quorate-takes-answers";
 
 /// The ids of this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ids {
+pub(crate) struct Ids {
     pub cluster_id: u64,
     pub member_id: u64,
 }
 
 /// Adds the metadata to each call to one peer.
 #[derive(Clone)]
-pub struct Introduction {
+pub(crate) struct Introduction {
     cluster_id: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
     to: MetadataValue<Ascii>,
 }
 
 impl Introduction {
-    pub fn new(ids: Ids, to: u64) -> Self {
+    pub(crate) fn new(ids: Ids, to: u64) -> Self {
         Self { cluster_id: ids.cluster_id.into(), from: ids.member_id.into(), to: to.into() }
     }
 }
@@ -50,14 +50,14 @@ impl Interceptor for Introduction {
 }
 
 /// Returns whether the caller accepts messages in the response to its stream.
-pub fn accepts_return_path(metadata: &MetadataMap) -> bool {
+pub(crate) fn accepts_return_path(metadata: &MetadataMap) -> bool {
     metadata.contains_key(ACCEPTS_RETURN_PATH)
 }
 
 /// A call for another member or cluster. `from` and `cluster_id` are 0 if the call did not contain
 /// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mismatch {
+pub(crate) struct Mismatch {
     pub from: u64,
     pub cluster_id: u64,
     pub reason: String,
@@ -67,7 +67,7 @@ pub struct Mismatch {
 ///
 /// # Errors
 /// A [`Mismatch`] whose reason contains both ids in hexadecimal.
-pub fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
+pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let read = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u64>().ok();
     let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));
     let refuse = |reason| Err(Mismatch { from: from.unwrap_or_default(), cluster_id: cluster_id.unwrap_or_default(), reason });

@@ -19,27 +19,27 @@ use tokio::{
 use crate::clock;
 
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimer`] always expires first.
-pub const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Measures for how long nothing has arrived.
-pub struct IdleTimer {
+pub(crate) struct IdleTimer {
     limit: Duration,
     last_received: Instant,
     sleep: Pin<Box<Sleep>>,
 }
 
 impl IdleTimer {
-    pub fn new(limit: Duration) -> Self {
+    pub(crate) fn new(limit: Duration) -> Self {
         Self { limit, last_received: clock::now(), sleep: Box::pin(tokio::time::sleep(limit)) }
     }
 
     /// Call this when data has arrived.
-    pub fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.last_received = clock::now();
     }
 
     /// Ready when nothing has arrived for longer than the limit.
-    pub fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.sleep.as_mut().poll(context).is_ready() {
             let until = self.last_received + self.limit;
             if until <= clock::now() {
@@ -52,13 +52,13 @@ impl IdleTimer {
 }
 
 /// A connection on which reading fails when no data arrives for too long.
-pub struct IdleTimeout<S> {
+pub(crate) struct IdleTimeout<S> {
     io: S,
     idle_timer: IdleTimer,
 }
 
 impl<S> IdleTimeout<S> {
-    pub fn new(io: S, limit: Duration) -> Self {
+    pub(crate) fn new(io: S, limit: Duration) -> Self {
         Self { io, idle_timer: IdleTimer::new(limit) }
     }
 }

@@ -12,7 +12,7 @@ use crate::security::tls::accept::HANDSHAKE_TIMEOUT;
 /// Limits of the connections that the peer port accepts. There are few members, and only members
 /// connect to this port.
 #[derive(Clone, Copy, Debug)]
-pub struct AcceptLimits {
+pub(crate) struct AcceptLimits {
     /// Connections that have not completed TLS handshake and HTTP/2 preface yet.
     pub half_open_max: usize,
     /// Timeout of each step until then: the TLS handshake, the check of the names in the
@@ -24,101 +24,101 @@ pub struct AcceptLimits {
 }
 
 impl AcceptLimits {
-    pub const DEFAULT: Self = Self { half_open_max: 128, half_open_timeout: HANDSHAKE_TIMEOUT, connections_max: 256 };
+    pub(crate) const DEFAULT: Self = Self { half_open_max: 128, half_open_timeout: HANDSHAKE_TIMEOUT, connections_max: 256 };
 }
 
 /// Messages that may wait for one peer on its replicate stream. This is well above what Raft keeps
 /// in flight and what a follower forwards to its leader.
-pub const REPLICATE_QUEUE_MESSAGES_MAX: usize = 16 * 1024;
+pub(crate) const REPLICATE_QUEUE_MESSAGES_MAX: usize = 16 * 1024;
 /// Bytes that may wait for one peer on its replicate stream. An empty queue accepts one message of
 /// any legal size.
-pub const REPLICATE_QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
+pub(crate) const REPLICATE_QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Messages that may wait for one peer on its control stream: several seconds of heartbeats and
 /// read-index requests.
-pub const CONTROL_QUEUE_MESSAGES_MAX: usize = 4096;
+pub(crate) const CONTROL_QUEUE_MESSAGES_MAX: usize = 4096;
 /// Bytes that may wait for one peer on its control stream.
-pub const CONTROL_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub(crate) const CONTROL_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum number of messages in one batch.
-pub const BATCH_MESSAGES_MAX: usize = 1024;
+pub(crate) const BATCH_MESSAGES_MAX: usize = 1024;
 /// Size at which a batch takes no further message.
-pub const BATCH_BYTES_MAX: usize = 1024 * 1024;
+pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// Largest gRPC message that a member accepts from another member.
-pub const RECEIVE_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const RECEIVE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Largest Raft message that is sent. The rest of [`RECEIVE_BYTES_MAX`] is left for other messages
 /// of the batch and for framing.
-pub const MESSAGE_BYTES_MAX: usize = RECEIVE_BYTES_MAX - 2 * BATCH_BYTES_MAX;
+pub(crate) const MESSAGE_BYTES_MAX: usize = RECEIVE_BYTES_MAX - 2 * BATCH_BYTES_MAX;
 
 /// Size at which a snapshot chunk takes no further row.
-pub const CHUNK_BYTES: usize = 1024 * 1024;
+pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 /// Chunks that may wait between disk and network, on either side: about what arrives during one
 /// disk sync.
-pub const CHUNKS_QUEUED_MAX: usize = 8;
+pub(crate) const CHUNKS_QUEUED_MAX: usize = 8;
 /// Progress reports of a snapshot that may wait for the sender. Further reports are dropped,
 /// because each later report replaces the earlier ones.
-pub const SNAPSHOT_REPORTS_QUEUED_MAX: usize = 16;
+pub(crate) const SNAPSHOT_REPORTS_QUEUED_MAX: usize = 16;
 /// How long a snapshot may make no progress before either side gives it up.
-pub const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 11 } else { 30 });
+pub(crate) const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 11 } else { 30 });
 /// How long the receiver may take to make a complete snapshot durable and install it.
-pub const SNAPSHOT_FINISH_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const SNAPSHOT_FINISH_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long an interrupted snapshot can be resumed. Until then the sender keeps its source open,
 /// which pins pages on its disk, and the receiver keeps the rows that have arrived.
-pub const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) { Duration::from_secs(4) } else { SNAPSHOT_STALL_TIMEOUT };
+pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) { Duration::from_secs(4) } else { SNAPSHOT_STALL_TIMEOUT };
 /// How long a cancelled attempt may take to release what it has stored.
-pub const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// HTTP/2 window of one stream. Large enough for 20 MB/s at 100 ms, and small enough that a slow
 /// line is not filled with outdated messages.
-pub const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 /// HTTP/2 window of one connection, larger than that of a stream so that one bulk stream does not
 /// block other calls.
 ///
 /// There is a second reason for this size. The h2 library counts, for each unread frame below 256
 /// bytes, the bytes missing to 256. It closes the connection when the sum reaches half of this
 /// window. A stream full of 50-byte messages stays below that.
-pub const CONNECTION_WINDOW_BYTES: u32 = 9 * STREAM_WINDOW_BYTES;
+pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 9 * STREAM_WINDOW_BYTES;
 /// HTTP/2 frame size. A large append would otherwise be split into hundreds of frames.
-pub const FRAME_BYTES_MAX: u32 = 256 * 1024;
+pub(crate) const FRAME_BYTES_MAX: u32 = 256 * 1024;
 /// Concurrent calls on one connection. A link needs one stream; the others are for lease calls.
-pub const CONCURRENT_CALLS_MAX: u32 = 1024;
+pub(crate) const CONCURRENT_CALLS_MAX: u32 = 1024;
 
 /// Shortest timeout of one URL, from name lookup to the first response. That takes three round trips
 /// with TLS, and the TCP handshake may take a quarter of it. A longer election timeout replaces it.
-pub const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
+pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Attempts are never
 /// closer together than this.
-pub const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
+pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest pause between two attempts.
-pub const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A link that was up for this long resets the retry pause to [`RETRY_PAUSE_MIN`].
-pub const LINK_STABLE_AFTER: Duration = Duration::from_secs(2);
+pub(crate) const LINK_STABLE_AFTER: Duration = Duration::from_secs(2);
 /// Idle time after which the caller of a connection sends a ping.
-pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Idle time after which the called side sends a ping. It is longer, since this side only has to
 /// remove dead connections.
-pub const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(5);
+pub(crate) const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(5);
 /// How long nothing may arrive after a ping, on connections with small messages only.
-pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long nothing may arrive after a ping, on connections with appends and snapshots.
-pub const KEEP_ALIVE_TIMEOUT_BULK: Duration = Duration::from_secs(6);
+pub(crate) const KEEP_ALIVE_TIMEOUT_BULK: Duration = Duration::from_secs(6);
 /// Timeout of a call to the leader. Same as etcd's request timeout.
-pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(7);
+pub(crate) const FORWARD_TIMEOUT: Duration = Duration::from_secs(7);
 /// How long another member may take to hash its data, for which it reads all of it.
-pub const HASH_TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const HASH_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long open calls may take to end when the member stops.
-pub const STOP_TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause after an accept that failed because file descriptors or memory ran out.
-pub const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Callers that are not known as members but get links nevertheless.
-pub const UNKNOWN_CALLERS_MAX: usize = 16;
+pub(crate) const UNKNOWN_CALLERS_MAX: usize = 16;
 /// Members with new URLs that one member may report.
-pub const MOVED_MEMBERS_MAX: usize = 64;
+pub(crate) const MOVED_MEMBERS_MAX: usize = 64;
 /// URLs of a member that are tried because others report them.
-pub const REPORTED_URLS_MAX: usize = 4;
+pub(crate) const REPORTED_URLS_MAX: usize = 4;
 /// At most one warning of the same kind about the same peer is logged in this time.
-pub const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of different warnings that are logged within [`WARNING_INTERVAL`]. Further ones are
 /// dropped.
-pub const WARNING_KEYS_MAX: usize = 64;
+pub(crate) const WARNING_KEYS_MAX: usize = 64;
 
 const _: () = assert!(STREAM_WINDOW_BYTES / 50 * (256 - 50) <= CONNECTION_WINDOW_BYTES / 2);
 const _: () = assert!(REPLICATE_QUEUE_BYTES_MAX < MESSAGE_BYTES_MAX);

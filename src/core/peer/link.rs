@@ -41,7 +41,7 @@ use crate::clock;
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Another member and the state of the links to it.
-pub struct Peer {
+pub(crate) struct Peer {
     pub id: u64,
     pub connectivity: Connectivity,
     /// The client on the control connection, for calls to the leader. Empty while that link is
@@ -65,7 +65,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    pub fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
+    pub(crate) fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
         Self {
             id,
             connectivity: Connectivity::default(),
@@ -84,14 +84,14 @@ impl Peer {
     }
 
     /// The URLs to try, in this order.
-    pub fn urls(&self) -> Vec<String> {
+    pub(crate) fn urls(&self) -> Vec<String> {
         let known = self.urls.lock().to_vec();
         self.dialer.moved_members.complete(self.id, known)
     }
 
     /// Replaces the URLs. An existing connection stays open. If a link is down, the new URLs are
     /// tried at once.
-    pub fn set_urls(&self, urls: Vec<String>) {
+    pub(crate) fn set_urls(&self, urls: Vec<String>) {
         let before = std::mem::replace(&mut *self.urls.lock(), urls.clone());
         if before != urls {
             self.retry_now();
@@ -99,13 +99,13 @@ impl Peer {
     }
 
     /// Ends the retry pause of links that are down.
-    pub fn retry_now(&self) {
+    pub(crate) fn retry_now(&self) {
         self.retry.notify_waiters();
     }
 
     /// Queues a message of [`Route::Replicate`] or [`Route::Control`]. [`Peer::flush`] reports
     /// whether it was dropped.
-    pub fn push(&self, message: wire::Message) {
+    pub(crate) fn push(&self, message: wire::Message) {
         let urgent = is_urgent(message.r#type);
         let pushed = self.queue(route(message.r#type)).push(message);
         if let Err(error) = pushed {
@@ -121,7 +121,7 @@ impl Peer {
     }
 
     /// Wakes the streams. Returns whether messages were dropped since the last call.
-    pub fn flush(&self) -> bool {
+    pub(crate) fn flush(&self) -> bool {
         self.control.wake();
         self.replicate.wake();
         self.dropped.swap(false, Ordering::Relaxed)
@@ -129,13 +129,13 @@ impl Peer {
 
     /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
     /// request bodies elsewhere, so the requests would stay open.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.control.close();
         self.replicate.close();
     }
 
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
-    pub fn attach_return_path(&self, stream: Route) -> Outgoing {
+    pub(crate) fn attach_return_path(&self, stream: Route) -> Outgoing {
         if self.connectivity.link_up(stream, Side::Peer) {
             info!(peer = %format_args!("{:x}", self.id), "connected to a peer over inbound connections");
         }
@@ -143,7 +143,7 @@ impl Peer {
     }
 
     /// Called when the return stream has ended.
-    pub fn return_path_lost(&self, stream: Route) {
+    pub(crate) fn return_path_lost(&self, stream: Route) {
         if self.connectivity.link_down(stream, Side::Peer) {
             info!(peer = %format_args!("{:x}", self.id), ?stream, "lost the inbound connections from a peer");
         }
@@ -156,7 +156,7 @@ impl Peer {
 
 /// Keeps one stream to a peer connected until the task is aborted. `stream` is [`Route::Replicate`]
 /// or [`Route::Control`].
-pub async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inbound>) {
+pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inbound>) {
     let mut pause = RETRY_PAUSE_MIN;
     loop {
         match open(&peer, stream).await {

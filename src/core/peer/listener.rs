@@ -61,7 +61,7 @@ const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// When a listener cannot be used at all. A failed accept is logged and tried again.
-pub async fn serve(
+pub(crate) async fn serve(
     listeners: Vec<PeerListener>,
     inbound: Arc<dyn Inbound>,
     ids: Ids,

@@ -4,25 +4,30 @@
 
 use quorate_proto::peer as wire;
 
-pub const HUP: i32 = 0;
-pub const BEAT: i32 = 1;
+#[cfg(test)]
+pub(crate) const HUP: i32 = 0;
+#[cfg(test)]
+pub(crate) const BEAT: i32 = 1;
 pub const PROPOSE: i32 = 2;
 pub const APPEND: i32 = 3;
 pub const APPEND_RESPONSE: i32 = 4;
-pub const REQUEST_VOTE: i32 = 5;
+pub(crate) const REQUEST_VOTE: i32 = 5;
 pub const REQUEST_VOTE_RESPONSE: i32 = 6;
 pub const SNAPSHOT: i32 = 7;
-pub const HEARTBEAT: i32 = 8;
-pub const HEARTBEAT_RESPONSE: i32 = 9;
-pub const UNREACHABLE: i32 = 10;
-pub const SNAP_STATUS: i32 = 11;
-pub const CHECK_QUORUM: i32 = 12;
-pub const TRANSFER_LEADER: i32 = 13;
-pub const TIMEOUT_NOW: i32 = 14;
-pub const READ_INDEX: i32 = 15;
-pub const READ_INDEX_RESP: i32 = 16;
-pub const REQUEST_PRE_VOTE: i32 = 17;
-pub const REQUEST_PRE_VOTE_RESPONSE: i32 = 18;
+pub(crate) const HEARTBEAT: i32 = 8;
+pub(crate) const HEARTBEAT_RESPONSE: i32 = 9;
+#[cfg(test)]
+pub(crate) const UNREACHABLE: i32 = 10;
+#[cfg(test)]
+pub(crate) const SNAP_STATUS: i32 = 11;
+#[cfg(test)]
+pub(crate) const CHECK_QUORUM: i32 = 12;
+pub(crate) const TRANSFER_LEADER: i32 = 13;
+pub(crate) const TIMEOUT_NOW: i32 = 14;
+pub(crate) const READ_INDEX: i32 = 15;
+pub(crate) const READ_INDEX_RESP: i32 = 16;
+pub(crate) const REQUEST_PRE_VOTE: i32 = 17;
+pub(crate) const REQUEST_PRE_VOTE_RESPONSE: i32 = 18;
 
 /// The stream on which a message travels to its peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +78,7 @@ pub fn check(message: &wire::Message, member: u64, stream: Route) -> Result<(), 
 
 /// Returns whether this message should end the retry pause of a link. Elections must not wait for
 /// it.
-pub fn is_urgent(message_type: i32) -> bool {
+pub(crate) fn is_urgent(message_type: i32) -> bool {
     matches!(message_type, REQUEST_VOTE | REQUEST_PRE_VOTE | TIMEOUT_NOW)
 }
 

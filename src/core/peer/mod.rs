@@ -28,7 +28,7 @@
 //! - Peer URLs with `https` or `unixs` use TLS. `security/tls` decides which certificates are
 //!   accepted.
 
-pub mod snapshot;
+pub(crate) mod snapshot;
 
 mod accept;
 mod connectivity;
@@ -51,16 +51,17 @@ mod repeated_warnings;
 mod tests;
 
 pub use self::snapshot::receiver::SnapshotReceiver;
-pub use self::snapshot::rows::{Block, PackedRows};
+pub(crate) use self::snapshot::rows::Block;
+pub(crate) use self::snapshot::rows::PackedRows;
 pub use self::snapshot::sender::SnapshotSender;
-pub use accept::PeerListener;
-pub use directories::{Directories, DirectoryIds, DirectoryMismatch};
-pub use information::{AskError, ask_cluster};
-pub use introduction::Ids;
-pub use limits::AcceptLimits;
-pub use listener::serve;
-pub use outbox::Outbox;
-pub use repair::{RepairClient, RepairStep};
+pub(crate) use accept::PeerListener;
+pub(crate) use directories::{Directories, DirectoryIds, DirectoryMismatch};
+pub(crate) use information::{AskError, ask_cluster};
+pub(crate) use introduction::Ids;
+pub(crate) use limits::AcceptLimits;
+pub(crate) use listener::serve;
+pub(crate) use outbox::Outbox;
+pub(crate) use repair::{RepairClient, RepairStep};
 
 use std::{
     future::Future,
@@ -238,7 +239,7 @@ pub trait Transport: Send + Sync + 'static {
 
 /// A transport without peers, for tests.
 #[cfg(test)]
-pub struct NoPeers;
+pub(crate) struct NoPeers;
 
 #[cfg(test)]
 impl Transport for NoPeers {
@@ -255,4 +256,4 @@ impl Transport for NoPeers {
 }
 
 /// A shared handle of a transport.
-pub type SharedTransport = Arc<dyn Transport>;
+pub(crate) type SharedTransport = Arc<dyn Transport>;

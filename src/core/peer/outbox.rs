@@ -30,7 +30,7 @@ use super::{
 use crate::security::tls::ClientTls;
 
 /// The links to all other members. Dropping it closes them.
-pub struct Outbox {
+pub(crate) struct Outbox {
     dialer: Dialer,
     inbound: Arc<dyn Inbound>,
     pub(super) source: Arc<dyn SnapshotSource>,
@@ -79,7 +79,7 @@ impl Outbox {
     /// `runtime` does all network work; tokio's time and I/O drivers must be enabled. `inbound` is
     /// notified of messages that could not be delivered. `own_urls` are advertised to other
     /// members.
-    pub fn new(
+    pub(crate) fn new(
         ids: Ids,
         inbound: Arc<dyn Inbound>,
         source: Arc<dyn SnapshotSource>,
@@ -98,31 +98,31 @@ impl Outbox {
     }
 
     /// Sets the TLS configuration for URLs that need it.
-    pub fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
+    pub(crate) fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
         self.dialer.tls = tls;
         self
     }
 
     /// Allows more time to connect if the election timeout is long, as it is on slow networks.
-    pub fn with_election_timeout(mut self, timeout: Duration) -> Self {
+    pub(crate) fn with_election_timeout(mut self, timeout: Duration) -> Self {
         self.dialer.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
         self
     }
 
     /// Sets the known ids of the members' data directories.
-    pub fn with_directories(mut self, directories: Directories) -> Self {
+    pub(crate) fn with_directories(mut self, directories: Directories) -> Self {
         self.dialer.directories = Arc::new(directories);
         self
     }
 
     /// The known ids of the members' data directories.
-    pub fn directories(&self) -> &Arc<Directories> {
+    pub(crate) fn directories(&self) -> &Arc<Directories> {
         &self.dialer.directories
     }
 
     /// Records the URLs that a calling member advertises. They are tried after the URLs that the cluster
     /// knows.
-    pub fn add_caller(&self, member: u64, mut urls: Vec<String>) {
+    pub(crate) fn add_caller(&self, member: u64, mut urls: Vec<String>) {
         let mut known = self.known.lock();
         if let Some(current) = known.members.get(&member) {
             // A member that was restarted without flags advertises the default URL, which is of no
@@ -150,7 +150,7 @@ impl Outbox {
     }
 
     /// Returns the members that advertise other URLs than the cluster knows, for the member `to`.
-    pub fn moved_members(&self, to: u64) -> Vec<wire::MovedMember> {
+    pub(crate) fn moved_members(&self, to: u64) -> Vec<wire::MovedMember> {
         let known = self.known.lock();
         let moved = known.callers.iter().filter(|(id, urls)| **id != to && known.members.contains_key(id) && !urls.is_empty());
         moved.map(|(&id, urls)| wire::MovedMember { id, peer_urls: urls.clone() }).collect()
@@ -176,7 +176,7 @@ impl Outbox {
 
     /// Connects to a member at once if its link is down. Called when the member has called this
     /// one.
-    pub fn retry_now(&self, member: u64) {
+    pub(crate) fn retry_now(&self, member: u64) {
         if let Some(links) = self.peers.load().get(&member) {
             links.peer.retry_now();
         }

@@ -25,7 +25,7 @@ use super::{
 };
 
 /// Messages that wait for one stream of one peer, oldest first.
-pub struct Queue {
+pub(crate) struct Queue {
     messages_max: usize,
     bytes_max: usize,
     state: Mutex<State>,
@@ -58,7 +58,7 @@ struct ReturnStream {
 
 /// Why a message was not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PushError {
+pub(crate) enum PushError {
     /// The peer is too slow.
     #[error("the queue is full")]
     Full,
@@ -69,7 +69,7 @@ pub enum PushError {
 
 impl Queue {
     /// Creates an empty queue. An empty queue accepts even a message larger than `bytes_max`.
-    pub fn new(messages_max: usize, bytes_max: usize) -> Self {
+    pub(crate) fn new(messages_max: usize, bytes_max: usize) -> Self {
         Self { messages_max, bytes_max, state: Mutex::default() }
     }
 
@@ -79,7 +79,7 @@ impl Queue {
     /// # Errors
     /// The message is dropped if the queue is full, or if the message is larger than any peer
     /// accepts.
-    pub fn push(&self, message: wire::Message) -> Result<(), PushError> {
+    pub(crate) fn push(&self, message: wire::Message) -> Result<(), PushError> {
         let weight = weight(&message);
         if weight > MESSAGE_BYTES_MAX {
             return Err(PushError::Oversized(weight));
@@ -99,7 +99,7 @@ impl Queue {
 
     /// Wakes the stream if messages wait. Call it once after several pushes, so that they leave in
     /// one batch.
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         let waker = {
             let mut state = self.state.lock();
             if state.waiting.is_empty() { None } else { state.current_waker().take() }
@@ -110,7 +110,7 @@ impl Queue {
     }
 
     /// Creates a stream that takes from this queue. Any earlier one ends.
-    pub fn attach(self: &Arc<Self>) -> Outgoing {
+    pub(crate) fn attach(self: &Arc<Self>) -> Outgoing {
         let (stream, earlier) = {
             let mut state = self.state.lock();
             state.stream += 1;
@@ -125,7 +125,7 @@ impl Queue {
 
     /// Creates a return stream, over a connection that the peer made. Any earlier return stream
     /// ends.
-    pub fn attach_return(self: &Arc<Self>) -> Outgoing {
+    pub(crate) fn attach_return(self: &Arc<Self>) -> Outgoing {
         let mut state = self.state.lock();
         let number = state.return_stream.number + 1;
         let earlier =
@@ -140,7 +140,7 @@ impl Queue {
     /// Ends the current stream. Waiting messages are dropped unless a return stream can take them.
     ///
     /// Returns whether messages were lost or may have been lost.
-    pub fn detach(&self) -> bool {
+    pub(crate) fn detach(&self) -> bool {
         let (lost, wakers, dropped) = {
             let mut state = self.state.lock();
             state.stream += 1;
@@ -158,7 +158,7 @@ impl Queue {
     }
 
     /// Ends the current stream and all later ones.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         {
             let mut state = self.state.lock();
             (state.is_closed, state.return_stream.is_open) = (true, false);
@@ -168,7 +168,7 @@ impl Queue {
 }
 
 /// The receiving end of a [`Queue`]: the body of one request. It ends when a newer one is attached.
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     queue: Arc<Queue>,
     stream: u64,
     /// Whether this is a return stream.
@@ -177,7 +177,7 @@ pub struct Outgoing {
 
 impl Outgoing {
     /// Returns whether no newer stream of the same kind exists.
-    pub fn is_newest(&self) -> bool {
+    pub(crate) fn is_newest(&self) -> bool {
         let state = self.queue.state.lock();
         self.stream == if self.is_return { state.return_stream.number } else { state.stream }
     }

@@ -34,13 +34,13 @@ pub enum RepairStep {
 }
 
 /// The connection of a damaged member to another member. Errors are texts.
-pub struct RepairClient {
+pub(crate) struct RepairClient {
     client: Client,
     directories: Vec<wire::Directory>,
 }
 
 impl RepairClient {
-    pub fn new(
+    pub(crate) fn new(
         ids: Ids,
         (member, url): (u64, &str),
         tls: Option<&Arc<ClientTls>>,
@@ -54,13 +54,13 @@ impl RepairClient {
     }
 
     /// Raises or disarms this member's alarm. Returns whether an operator has requested the repair.
-    pub async fn report(&mut self, is_repaired: bool) -> Result<bool, String> {
+    pub(crate) async fn report(&mut self, is_repaired: bool) -> Result<bool, String> {
         let report = wire::DamageReport { directories: self.directories.clone(), is_repaired };
         Ok(within(FORWARD_TIMEOUT, self.client.report_damage(report)).await?.into_inner().is_repair_requested)
     }
 
     /// Passes all rows of a snapshot to `store`, with the names of their tables.
-    pub async fn fetch(&mut self, mut store: impl FnMut(&str, PackedRows) -> Result<(), String>) -> Result<(), String> {
+    pub(crate) async fn fetch(&mut self, mut store: impl FnMut(&str, PackedRows) -> Result<(), String>) -> Result<(), String> {
         let request = wire::Introduction { directories: self.directories.clone(), ..Default::default() };
         let mut chunks = within(HASH_TIMEOUT, self.client.fetch_snapshot(request)).await?.into_inner();
         let mut tally = Tally::default();

@@ -12,17 +12,17 @@ use crate::clock;
 ///
 /// The second limit keeps callers with ever new addresses or ids from filling the disk with log
 /// lines.
-pub struct WarningLimiter<K> {
+pub(crate) struct WarningLimiter<K> {
     last: Mutex<HashMap<K, Instant>>,
 }
 
 impl<K: Hash + Eq + Clone> WarningLimiter<K> {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { last: Mutex::new(HashMap::new()) }
     }
 
     /// Returns whether the warning should be logged now.
-    pub fn is_due(&self, key: K) -> bool {
+    pub(crate) fn is_due(&self, key: K) -> bool {
         self.is_due_at(key, clock::now())
     }
 

@@ -33,7 +33,7 @@ pub(super) struct DeferredMessages {
 impl DeferredMessages {
     /// Advances the time by one tick. After `limit` ticks all messages are dropped: a proposal must
     /// not be applied long after its client has given up.
-    pub fn tick(&mut self, limit: usize) {
+    pub(crate) fn tick(&mut self, limit: usize) {
         self.ticks = if self.is_empty() { 0 } else { self.ticks + 1 };
         if self.ticks > limit {
             *self = Self::default();
@@ -42,7 +42,7 @@ impl DeferredMessages {
 
     /// Keeps `message` if it must be deferred, or drops it if too many wait. Returns `None` in both
     /// cases, otherwise the message.
-    pub fn defer(&mut self, message: Message, deferral: Deferral) -> Option<Message> {
+    pub(crate) fn defer(&mut self, message: Message, deferral: Deferral) -> Option<Message> {
         match message.get_msg_type() {
             MessageType::MsgReadIndex if deferral.reads => {
                 if self.reads.len() < READS_MAX {
@@ -61,14 +61,14 @@ impl DeferredMessages {
     }
 
     /// Whether no message is waiting.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.reads.is_empty() && self.changes.is_empty()
     }
 
     /// Removes and returns the messages that can now be processed, or forwarded to the new leader.
     /// A member that does not lead drops read-index requests: their senders repeat them when they
     /// learn of the new leader.
-    pub fn release(&mut self, leads: bool, deferral: Deferral) -> Vec<Message> {
+    pub(crate) fn release(&mut self, leads: bool, deferral: Deferral) -> Vec<Message> {
         let mut released = Vec::new();
         if !deferral.reads {
             let reads = std::mem::take(&mut self.reads);

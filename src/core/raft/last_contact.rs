@@ -11,17 +11,17 @@ pub(super) struct LastContact {
 }
 
 impl LastContact {
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         self.now += 1;
     }
 
     /// Records a message from this member.
-    pub fn record(&mut self, member: u64) {
+    pub(crate) fn record(&mut self, member: u64) {
         self.last.insert(member, self.now);
     }
 
     /// Whether this member sent a message within the last `ticks` ticks.
-    pub fn is_within(&self, member: u64, ticks: usize) -> bool {
+    pub(crate) fn is_within(&self, member: u64, ticks: usize) -> bool {
         self.last.get(&member).is_some_and(|last| self.now - last <= ticks as u64)
     }
 }

@@ -17,7 +17,7 @@ pub(super) struct LogGrowth {
 impl LogGrowth {
     /// Records appended entries of `bytes` in total; the log now ends at `last`. Entries that
     /// replace others count again.
-    pub fn appended(&mut self, last: u64, bytes: u64) {
+    pub(crate) fn appended(&mut self, last: u64, bytes: u64) {
         self.total += bytes;
         while self.marks.back().is_some_and(|(index, _)| *index >= last) {
             self.marks.pop_back();
@@ -28,7 +28,7 @@ impl LogGrowth {
     }
 
     /// Records that entries up to `index` were removed.
-    pub fn cut(&mut self, index: u64) {
+    pub(crate) fn cut(&mut self, index: u64) {
         // The newest mark at or below `index` stays, so that what follows it is still measured.
         while self.marks.get(1).is_some_and(|(next, _)| *next <= index) {
             self.marks.pop_front();
@@ -37,7 +37,7 @@ impl LogGrowth {
 
     /// Returns an index that is followed by about `bytes` of log or less. 0 if the whole log is
     /// smaller.
-    pub fn index_within(&self, bytes: u64) -> u64 {
+    pub(crate) fn index_within(&self, bytes: u64) -> u64 {
         let Some(limit) = self.total.checked_sub(bytes) else { return 0 };
         self.marks.iter().find(|(_, total)| *total >= limit).map_or(0, |(index, _)| *index)
     }

@@ -461,11 +461,6 @@ impl Node {
         convert::configuration(&self.raw.raft.prs().conf().to_conf_state())
     }
 
-    /// The newest state that is durable in the backend, which is what a snapshot would contain.
-    pub fn durable_state(&self) -> &AppliedState {
-        self.raw.store().durable_state()
-    }
-
     /// Holds committed entries back, or stops doing so, when the state machine is overloaded. They
     /// stay in the log, except for a limited part that comes with each other effect.
     pub fn hold_committed(&mut self, hold: bool) {
@@ -655,7 +650,8 @@ impl Node {
     }
 
     /// First and last index of the log.
-    pub fn log_span(&self) -> (u64, u64) {
+    #[cfg(test)]
+    pub(crate) fn log_span(&self) -> (u64, u64) {
         (self.raw.store().start().index + 1, self.raw.raft.raft_log.last_index())
     }
 }

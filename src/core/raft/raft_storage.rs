@@ -46,7 +46,7 @@ pub(super) struct RaftStorage {
 }
 
 impl RaftStorage {
-    pub fn new(log: Arc<dyn LogStore>, state: &LogState, applied: AppliedState, window_bytes_max: usize) -> Self {
+    pub(crate) fn new(log: Arc<dyn LogStore>, state: &LogState, applied: AppliedState, window_bytes_max: usize) -> Self {
         let mut hard_state = RaftHardState::default();
         hard_state.term = state.hard_state.term;
         hard_state.vote = state.hard_state.vote;
@@ -68,22 +68,22 @@ impl RaftStorage {
     }
 
     /// Begins a new turn, in which more entries may be read for followers.
-    pub fn end_turn(&self) {
+    pub(crate) fn end_turn(&self) {
         self.sendable.set(SENT_PER_TURN);
     }
 
-    pub fn is_sending_postponed(&self) -> bool {
+    pub(crate) fn is_sending_postponed(&self) -> bool {
         self.is_sending_postponed.get()
     }
 
     /// Returns whether entries for followers were postponed to this turn.
-    pub fn take_postponed_sending(&self) -> bool {
+    pub(crate) fn take_postponed_sending(&self) -> bool {
         self.sendable.get() > 0 && self.is_sending_postponed.take()
     }
 
     /// Adds entries that write `number` makes durable. They replace all from the first one's index
     /// on.
-    pub fn append(&mut self, number: u64, entries: Vec<Entry>) {
+    pub(crate) fn append(&mut self, number: u64, entries: Vec<Entry>) {
         let Some(first) = entries.first().map(|entry| entry.index) else { return };
         assert!(first > self.start.index && first <= self.last.index + 1, "entries follow what the log has");
         let keep = first.saturating_sub(self.window_first());
@@ -99,7 +99,7 @@ impl RaftStorage {
     }
 
     /// Removes all entries; the log starts again after `point`. Durable with write `number`.
-    pub fn reset(&mut self, number: u64, point: LogPoint) {
+    pub(crate) fn reset(&mut self, number: u64, point: LogPoint) {
         self.window.clear();
         self.window_bytes = 0;
         (self.start, self.last) = (point, point);
@@ -107,7 +107,7 @@ impl RaftStorage {
     }
 
     /// Records that writes up to `number` are durable, and shrinks the window to its limit.
-    pub fn persisted(&mut self, number: u64) {
+    pub(crate) fn persisted(&mut self, number: u64) {
         while self.unwritten.front().is_some_and(|&(waiting, _)| waiting <= number) {
             self.unwritten.pop_front();
         }
@@ -118,7 +118,7 @@ impl RaftStorage {
     }
 
     /// Removes entries up to and including `point`.
-    pub fn cut(&mut self, point: LogPoint) {
+    pub(crate) fn cut(&mut self, point: LogPoint) {
         assert!(point.index > self.start.index && point.index <= self.last.index, "only what is there can be cut");
         while self.window.front().is_some_and(|entry| entry.index <= point.index) {
             self.pop_front();
@@ -127,17 +127,13 @@ impl RaftStorage {
     }
 
     /// Records the state that is durable in the backend, which is what a snapshot would contain.
-    pub fn set_durable_state(&mut self, state: AppliedState) {
+    pub(crate) fn set_durable_state(&mut self, state: AppliedState) {
         if state.index >= self.durable_state.index {
             self.durable_state = state;
         }
     }
 
-    pub fn durable_state(&self) -> &AppliedState {
-        &self.durable_state
-    }
-
-    pub fn start(&self) -> LogPoint {
+    pub(crate) fn start(&self) -> LogPoint {
         self.start
     }
 

@@ -5,12 +5,12 @@ pub(super) struct ElectionTimeouts(u64);
 
 impl ElectionTimeouts {
     /// Creates a generator. The seed 0, from which xorshift would never change, counts as 1.
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self(seed.max(1))
     }
 
     /// Returns a timeout in `[ticks, 2 * ticks)`. Source: the Raft paper, section 5.2.
-    pub fn draw(&mut self, ticks: usize) -> usize {
+    pub(crate) fn draw(&mut self, ticks: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;

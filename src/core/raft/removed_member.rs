@@ -22,13 +22,13 @@ pub(super) struct RemovalNotice {
 
 impl RemovalNotice {
     /// Records that the removal of this member is applied here.
-    pub fn set_removed(&mut self) {
+    pub(crate) fn set_removed(&mut self) {
         self.was_removed = true;
     }
 
     /// Advances the time by one tick without leadership. Returns whether a notice is due: every
     /// `election_ticks` ticks.
-    pub fn tick(&mut self, election_ticks: usize) -> bool {
+    pub(crate) fn tick(&mut self, election_ticks: usize) -> bool {
         self.waited += usize::from(self.was_removed);
         let is_due = self.waited >= election_ticks;
         if is_due {

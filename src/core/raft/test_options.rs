@@ -4,7 +4,7 @@ use super::{APPEND_BYTES_MAX, NodeOptions};
 
 impl NodeOptions {
     /// Options with `id` as the seed of the election timeouts, so that every run is the same.
-    pub fn for_tests(id: u64) -> Self {
+    pub(crate) fn for_tests(id: u64) -> Self {
         Self {
             id,
             election_ticks: 10,

@@ -15,7 +15,7 @@ mod file;
 
 use std::{io, sync::Arc, thread};
 
-pub use change::Change;
+pub(crate) use change::Change;
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -101,7 +101,7 @@ impl AuditLog {
     }
 
     /// Waits until all queued lines are written or have failed.
-    pub async fn flushed(&self) {
+    pub(crate) async fn flushed(&self) {
         let (reached, mark) = oneshot::channel();
         if self.queue.send(Queued::Mark(reached)).await.is_ok() {
             // An error means that the thread has ended, so there is nothing to wait for.

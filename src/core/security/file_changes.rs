@@ -14,15 +14,15 @@ use std::{
 
 /// Time without writes after which a file counts as complete. It covers the pauses of a script that
 /// writes a file with several commands, and it delays a rotation only a little.
-pub const QUIET_PERIOD: Duration = Duration::from_millis(500);
+pub(crate) const QUIET_PERIOD: Duration = Duration::from_millis(500);
 /// Longest wait for files that are written again and again.
-pub const QUIET_WAIT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const QUIET_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Larger files are rejected: they are not certificates or keys.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Remembers the state of files when they were last read.
 #[derive(Debug)]
-pub struct FileChanges {
+pub(crate) struct FileChanges {
     paths: Vec<PathBuf>,
     stamp: Stamp,
     settled: bool,
@@ -44,14 +44,14 @@ struct FileStamp {
 
 impl FileChanges {
     /// Records the present state. The caller reads the files after this call.
-    pub fn since_now(paths: Vec<PathBuf>, unix_millis: i64) -> Self {
+    pub(crate) fn since_now(paths: Vec<PathBuf>, unix_millis: i64) -> Self {
         let stamp = Stamp::of(&paths);
         Self { paths, settled: stamp.is_settled(unix_millis / 1000), stamp, changing_since: None }
     }
 
     /// Returns whether the files must be read again: they have changed, and are complete or were
     /// written for [`QUIET_WAIT_MAX`].
-    pub fn need_reload(&mut self, now: Instant, unix_millis: i64) -> bool {
+    pub(crate) fn need_reload(&mut self, now: Instant, unix_millis: i64) -> bool {
         let stamp = Stamp::of(&self.paths);
         if stamp == self.stamp && self.settled {
             return false;
@@ -66,7 +66,7 @@ impl FileChanges {
     }
 
     /// Makes the next check return true, whether or not the files have changed.
-    pub fn force_reload(&mut self) {
+    pub(crate) fn force_reload(&mut self) {
         self.settled = false;
     }
 }
@@ -106,7 +106,7 @@ impl Stamp {
 ///
 /// # Errors
 /// If it cannot be read, is too large, or is not a regular file.
-pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     if !found.is_file() || found.len() > FILE_BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file, or is too large"));

@@ -9,7 +9,7 @@
 //!
 //! Authorization is not here. Users, roles and permissions are replicated state: see `state::auth`.
 
-pub mod audit;
-pub mod file_changes;
+pub(crate) mod audit;
+pub(crate) mod file_changes;
 pub mod tls;
 pub mod users;

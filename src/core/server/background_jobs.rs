@@ -147,17 +147,17 @@ pub(super) mod tests {
     use quorate_testing::MemoryStore;
 
     /// A member that believes it leads and whose proposals are lost.
-    pub fn isolated_server() -> ServerHandle {
+    pub(crate) fn isolated_server() -> ServerHandle {
         isolated_server_with_timeout(Duration::from_millis(20))
     }
 
     /// The same with this request timeout.
-    pub fn isolated_server_with_timeout(timeout: Duration) -> ServerHandle {
+    pub(crate) fn isolated_server_with_timeout(timeout: Duration) -> ServerHandle {
         isolated_server_with(timeout, Clock::System)
     }
 
     /// The same with this request timeout and clock.
-    pub fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHandle {
+    pub(crate) fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHandle {
         let state = SharedState::load(Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap())).unwrap();
         let node = NodeHandle::disconnected();
         let (flush, sweep) = (FlushSignal::new(timeout).0, Arc::new(SweepProgress::new(-1, -1)));

@@ -120,7 +120,7 @@ impl ServerHandle {
         &self.0.leases
     }
 
-    pub fn pending_requests(&self) -> &PendingRequests {
+    pub(crate) fn pending_requests(&self) -> &PendingRequests {
         &self.0.pending_requests
     }
 
@@ -157,12 +157,12 @@ impl ServerHandle {
     }
 
     /// The number of writes that wait for capacity.
-    pub fn waiting_writes(&self) -> usize {
+    pub(crate) fn waiting_writes(&self) -> usize {
         self.0.write_admission.waiting()
     }
 
     /// The memory budget for responses that clients have not read yet.
-    pub fn response_budget(&self) -> &Arc<ResponseBudget> {
+    pub(crate) fn response_budget(&self) -> &Arc<ResponseBudget> {
         &self.0.response_budget
     }
 
@@ -171,7 +171,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] if it does not within the request timeout.
-    pub async fn admit_short_read(&self, unread_bytes: usize) -> Result<(), Unavailable> {
+    pub(crate) async fn admit_short_read(&self, unread_bytes: usize) -> Result<(), Unavailable> {
         if self.0.response_budget.has_capacity() || self.0.response_budget.has_reserve_for(unread_bytes) {
             return Ok(());
         }
@@ -182,7 +182,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// As [`Self::admit_short_read`].
-    pub async fn admit_long_response(&self) -> Result<(), Unavailable> {
+    pub(crate) async fn admit_long_response(&self) -> Result<(), Unavailable> {
         self.admit(self.0.response_budget.wait_for_long_response()).await
     }
 
@@ -191,7 +191,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// As [`Self::admit_short_read`].
-    pub async fn admit_long_read(&self, share: Option<&ReadShare>) -> Result<ReadTurn, Unavailable> {
+    pub(crate) async fn admit_long_read(&self, share: Option<&ReadShare>) -> Result<ReadTurn, Unavailable> {
         self.admit(self.0.response_budget.wait_for_long_read(share)).await
     }
 
@@ -200,7 +200,7 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable::UnreadResponses`] if there is no memory within the request timeout.
     /// [`Unavailable::TooManyRequests`] if other large reads take too long.
-    pub async fn admit_large_response(
+    pub(crate) async fn admit_large_response(
         &self,
         reservation: &mut Reservation,
         share: Option<&ReadShare>,
@@ -224,12 +224,12 @@ impl ServerHandle {
     }
 
     /// Hashes of the history, one for each of the last compactions.
-    pub fn compact_hashes(&self) -> &CompactHashes {
+    pub(crate) fn compact_hashes(&self) -> &CompactHashes {
         &self.0.compact_hashes
     }
 
     /// Stops this member because a request found damage that only an operator can repair.
-    pub fn report_fault(&self, fault: String) {
+    pub(crate) fn report_fault(&self, fault: String) {
         (self.0.on_fault)(fault);
     }
 
@@ -238,7 +238,7 @@ impl ServerHandle {
     }
 
     /// Term of the last applied entry.
-    pub fn applied_term(&self) -> u64 {
+    pub(crate) fn applied_term(&self) -> u64 {
         self.0.progress.term()
     }
 
@@ -256,7 +256,7 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable`] if there is no verdict within the request timeout. The command may still be
     /// applied.
-    pub async fn propose_for(
+    pub(crate) async fn propose_for(
         &self,
         author: &Author,
         queue: Option<&WriteQueue>,
@@ -381,7 +381,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// As [`Self::linearizable`].
-    pub async fn confirm_leadership(&self) -> Result<bool, Unavailable> {
+    pub(crate) async fn confirm_leadership(&self) -> Result<bool, Unavailable> {
         if self.decides_alone() {
             return Ok(true);
         }
@@ -399,13 +399,13 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`Unavailable::Timeout`] after the request timeout.
-    pub async fn flush_applied(&self) -> Result<(), Unavailable> {
+    pub(crate) async fn flush_applied(&self) -> Result<(), Unavailable> {
         let flushed = self.0.flush.flush_until(self.0.progress.index());
         self.0.clock.timeout(self.0.limits.request_timeout, flushed).await.map_err(|_| Unavailable::Timeout)
     }
 
     /// Raises or disarms an alarm. A failure is logged; the caller tries again at its next check.
-    pub async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
+    pub(crate) async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
         let outcome = self.propose(Command::Alarm(kind.request(action, member))).await;
         if !matches!(outcome, Ok(Ok(_))) {
             tracing::warn!(?kind, ?action, ?outcome, member_id = format!("{member:x}"), "the alarm was not changed");

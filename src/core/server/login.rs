@@ -31,7 +31,7 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// The credentials of a request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Credentials<'a> {
+pub(crate) struct Credentials<'a> {
     /// Without the prefix `Bearer `.
     pub token: Option<&'a str>,
     /// The common name of the client certificate, which the listener has verified.
@@ -98,7 +98,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`LoginError::InvalidToken`] for an invalid token.
-    pub async fn identify(&self, credentials: Credentials<'_>) -> Result<Author, LoginError> {
+    pub(crate) async fn identify(&self, credentials: Credentials<'_>) -> Result<Author, LoginError> {
         if !self.state().auth.is_enabled() {
             return Ok(Author::default());
         }
@@ -170,7 +170,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// As [`Self::authenticate`].
-    pub async fn verify_password(&self, login: Login) -> Result<Author, LoginError> {
+    pub(crate) async fn verify_password(&self, login: Login) -> Result<Author, LoginError> {
         let Login { name, password, source } = login;
         let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
         let (claimed, revision) = self.stored_password(&name)?;
@@ -227,7 +227,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// When the password is too long, or too many passwords are being hashed.
-    pub async fn hash_password(&self, password: &str) -> Result<Vec<u8>, LoginError> {
+    pub(crate) async fn hash_password(&self, password: &str) -> Result<Vec<u8>, LoginError> {
         self.with_hash_timeout(self.auth().passwords.hash(password)).await
     }
 
@@ -254,7 +254,7 @@ impl Authenticator {
     ///
     /// # Errors
     /// [`LoginError::PasswordTooLong`].
-    pub fn check_password(&self, password: &str) -> Result<(), LoginError> {
+    pub(crate) fn check_password(&self, password: &str) -> Result<(), LoginError> {
         Ok(Passwords::check_length(password)?)
     }
 

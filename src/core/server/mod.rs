@@ -30,55 +30,64 @@
 //! A request starts at [`ServerHandle`]. [`Assembly`] connects all parts, for the server and for
 //! the simulator.
 
-pub mod admission;
-pub mod apply;
-pub mod consensus;
-pub mod disk;
-pub mod leases;
-pub mod login;
-pub mod members;
+pub(crate) mod admission;
+pub(crate) mod apply;
+pub(crate) mod consensus;
+pub(crate) mod disk;
+pub(crate) mod leases;
+pub(crate) mod login;
+pub(crate) mod members;
 mod stop;
-pub mod watch;
+pub(crate) mod watch;
 
 mod assembly;
 mod background_jobs;
-pub mod corruption;
+pub(crate) mod corruption;
 mod handle;
-pub mod metrics;
+pub(crate) mod metrics;
 #[cfg(test)]
 mod state_tests;
 
 use quorate_raft::{AppliedState, Committed, Configuration};
 
-pub use super::clock::{now, unix_millis};
+pub(crate) use super::clock::{now, unix_millis};
 
-pub use self::admission::response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget};
+pub(crate) use self::admission::response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget};
 pub use self::background_jobs::run_background_jobs;
 #[cfg(test)]
-pub use self::background_jobs::tests::isolated_server;
-pub use self::consensus::pending_requests::{PendingRequests, first_proposal_id};
-pub use self::disk::auto_compaction::run_auto_compaction;
-pub use self::disk::snapshots::{BackendFiles, BackendSnapshotSource, ReceivedSnapshots};
-pub use self::leases::expiry::LeaseClock;
-pub use self::members::removal::RemovalConfirmations;
+pub(crate) use self::background_jobs::tests::isolated_server;
+pub(crate) use self::consensus::pending_requests::PendingRequests;
+pub use self::consensus::pending_requests::first_proposal_id;
+pub(crate) use self::disk::auto_compaction::run_auto_compaction;
+pub(crate) use self::disk::snapshots::ReceivedSnapshots;
+pub use self::disk::snapshots::{BackendFiles, BackendSnapshotSource};
+pub(crate) use self::leases::expiry::LeaseClock;
+pub(crate) use self::members::removal::RemovalConfirmations;
 pub use self::watch::history::StoreHistory;
-pub use admission::pinned_records::PinnedRecords;
-pub use admission::write_admission::{WAIT_MAX, WriteAdmission, WriteQueue};
-pub use apply::apply_loop::ApplyLoop;
-pub use apply::apply_progress::ApplyProgress;
-pub use assembly::{Assembly, AssemblyError, Parts, peers_of};
-pub use consensus::measured_log::MeasuredLog;
-pub use consensus::peer_handler::PeerHandler;
-pub use corruption::compact_hashes::{CompactHashes, HashJobs};
-pub use disk::defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation, NewStateFile};
-pub use disk::flusher::{FlushSignal, Flusher, Flushing, OnDisk, Wake};
-pub use disk::space::{Space, run_nospace_recovery, run_space_warnings};
+pub(crate) use admission::pinned_records::PinnedRecords;
+pub(crate) use admission::write_admission::WriteAdmission;
+pub(crate) use admission::write_admission::{WAIT_MAX, WriteQueue};
+pub(crate) use apply::apply_loop::ApplyLoop;
+pub(crate) use apply::apply_progress::ApplyProgress;
+pub(crate) use assembly::AssemblyError;
+pub use assembly::{Assembly, Parts, peers_of};
+pub(crate) use consensus::measured_log::MeasuredLog;
+pub(crate) use consensus::peer_handler::PeerHandler;
+pub(crate) use corruption::compact_hashes::{CompactHashes, HashJobs};
+pub(crate) use disk::defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError};
+pub use disk::defragmentation::{Defragmentation, NewStateFile};
+pub(crate) use disk::flusher::{FlushSignal, Flusher};
+pub use disk::flusher::{Flushing, OnDisk, Wake};
+pub(crate) use disk::space::{Space, run_nospace_recovery, run_space_warnings};
 pub use disk::sweep_progress::SweepProgress;
-pub use handle::{Identity, RequestLimits, ServerHandle, ServerParts};
-pub use members::changes::ChangeError;
-pub use members::publishing::{agree_on_origin, publish};
-pub use metrics::activity::Activity;
-pub use metrics::request_stages::{Stage, Stages};
+pub(crate) use handle::ServerParts;
+pub use handle::{Identity, RequestLimits, ServerHandle};
+pub(crate) use members::changes::ChangeError;
+pub(crate) use members::publishing::agree_on_origin;
+pub use members::publishing::publish;
+pub(crate) use metrics::activity::Activity;
+pub(crate) use metrics::request_stages::Stage;
+pub(crate) use metrics::request_stages::Stages;
 pub use stop::Stop;
 
 /// A task for the apply thread. The node loop sends them in order.
@@ -115,7 +124,7 @@ pub enum Progress {
 }
 
 /// Called when this member was removed from the cluster and may stop. May be called more than once.
-pub type OnRemoved = Box<dyn Fn() + Send + Sync>;
+pub(crate) type OnRemoved = Box<dyn Fn() + Send + Sync>;
 
 /// Why a request has no verdict from the cluster. Unless it was never proposed, the write may have
 /// happened.

@@ -11,7 +11,7 @@ use quorate_storage::data_dir::DataDir;
 ///
 /// # Errors
 /// If the file cannot be read or written.
-pub fn open_directories(dir: &Arc<DataDir>, own: u64) -> Result<Directories, ServeError> {
+pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64) -> Result<Directories, ServeError> {
     let known = match dir.directories()? {
         Some(known) => known,
         None => {

@@ -25,7 +25,7 @@ fn memory_bytes() -> u64 {
 }
 
 /// Returns the part of the memory that clients may use.
-pub fn client_memory_bytes() -> usize {
+pub(crate) fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
 }
 
@@ -34,7 +34,7 @@ pub fn client_memory_bytes() -> usize {
 /// mimalloc does so only when one of its pages becomes free. An idle member would keep the memory
 /// of earlier large responses. So this task allocates and frees a page without touching it, which
 /// costs almost nothing.
-pub async fn return_free_memory() {
+pub(crate) async fn return_free_memory() {
     let mut ticks = interval(RETURN_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

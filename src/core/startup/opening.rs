@@ -60,7 +60,7 @@ pub fn open_member(config: &ServerConfig, log_files: FileSizes) -> Result<Opened
 ///
 /// # Errors
 /// See [`open_member`], and the errors of `new_member`.
-pub fn open_or_create(
+pub(crate) fn open_or_create(
     config: &ServerConfig,
     log_files: FileSizes,
     new_member: impl FnOnce() -> Result<NewMember, ServeError>,
@@ -99,7 +99,7 @@ pub fn open_or_create(
 }
 
 /// Returns the ids of this member and its cluster, and all members, as the flags list them.
-pub fn identity_from_flags(config: &ServerConfig) -> Result<(Identity, Vec<Member>), ServeError> {
+pub(crate) fn identity_from_flags(config: &ServerConfig) -> Result<(Identity, Vec<Member>), ServeError> {
     let member = |initial: &InitialMember| Member {
         id: member_id(&initial.peer_urls, &config.initial_cluster_token),
         name: String::new(),

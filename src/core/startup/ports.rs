@@ -50,7 +50,7 @@ use crate::{
 };
 
 /// Addresses that are bound but not served yet.
-pub struct BoundPorts {
+pub(crate) struct BoundPorts {
     clients: Vec<(Listener, Serves)>,
     /// Metrics and health; served before the member serves clients.
     metrics: Vec<Listener>,
@@ -58,14 +58,14 @@ pub struct BoundPorts {
 }
 
 /// Metrics, traces and the log of a member.
-pub struct Monitoring {
+pub(crate) struct Monitoring {
     pub metrics: Arc<Metrics>,
     pub traces: Option<Arc<Traces>>,
     pub set_log_level: SetLogLevel,
 }
 
 /// The running listeners.
-pub struct ServingPorts {
+pub(crate) struct ServingPorts {
     clients: JoinSet<()>,
     peers: JoinSet<()>,
     /// Stops the listeners for other members. They run longer than those for clients, whose
@@ -75,12 +75,12 @@ pub struct ServingPorts {
 
 impl ServingPorts {
     /// Waits until all client connections are closed. May be cancelled.
-    pub async fn clients_ended(&mut self) {
+    pub(crate) async fn clients_ended(&mut self) {
         all_ended(&mut self.clients).await;
     }
 
     /// Closes the connections of other members and waits for their listeners.
-    pub async fn end_peers(mut self) {
+    pub(crate) async fn end_peers(mut self) {
         self.close_peers.stop();
         all_ended(&mut self.peers).await;
     }
@@ -99,7 +99,7 @@ impl BoundPorts {
     ///
     /// # Errors
     /// If an address cannot be bound; the text names its flag.
-    pub fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
+    pub(crate) fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
         let split = !config.listen_client_http.is_empty();
         let bind = |urls: &[ListenUrl], flag| Listener::bind_all(urls, (flag, ""), member_tls.clients.as_ref(), config);
         let serves = if split { Serves::Grpc } else { Serves::GrpcAndHttp };
@@ -116,7 +116,7 @@ impl BoundPorts {
 
     /// Starts the listeners. Metrics and other members are served at once, clients as soon as
     /// `ready` is true. Until then client connections wait in the kernel's queue, as with etcd.
-    pub fn serve(
+    pub(crate) fn serve(
         self,
         config: &ServerConfig,
         member: &RunningMember,
@@ -212,7 +212,7 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
 }
 
 /// Returns the addresses that clients are served on, each with whether it uses TLS. For the log.
-pub fn announcement(config: &ServerConfig) -> Vec<(String, bool)> {
+pub(crate) fn announcement(config: &ServerConfig) -> Vec<(String, bool)> {
     let host = |url: &ListenUrl| url.text.split_once("://").map_or(url.text.clone(), |(_, host)| host.to_owned());
     config.listen_client.iter().chain(&config.listen_client_http).map(|url| (host(url), url.tls)).collect()
 }

@@ -38,7 +38,7 @@ const ASK_INTERVAL: Duration = Duration::from_millis(500);
 const FAILING_MAX: Duration = Duration::from_secs(15);
 
 /// Marks the directory if the member has stopped because of damage, and other members exist.
-pub fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
+pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
     let reason = error.to_string();
     let is_damage = reason.contains(DAMAGE_REMEDY) || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
     if !is_damage || matches!(error, ServeError::NotRepaired { .. }) || LastRun::read(&config.data_dir).peers.is_empty() {
@@ -54,7 +54,7 @@ pub fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
 }
 
 /// Returns when the directory is not marked as damaged, or is repaired.
-pub async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) -> Result<(), ServeError> {
+pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) -> Result<(), ServeError> {
     let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;

@@ -98,7 +98,7 @@ impl Transport for LateOutbox {
 }
 
 /// The threads and connections of a member.
-pub struct RunningMember {
+pub(crate) struct RunningMember {
     server: ServerHandle,
     watch: WatchHandle,
     outbox: Arc<Outbox>,
@@ -121,7 +121,7 @@ impl RunningMember {
     ///
     /// # Errors
     /// If the directory is unusable, or belongs to another member.
-    pub fn start(
+    pub(crate) fn start(
         config: &ServerConfig,
         new_member: Option<NewMember>,
         stop: &Stop,
@@ -197,26 +197,26 @@ impl RunningMember {
         Ok(Self { server, watch, outbox, inbound, ids, flush, faults, raft, apply, flusher, has_left, was_removed, _dir: dir })
     }
 
-    pub fn server(&self) -> &ServerHandle {
+    pub(crate) fn server(&self) -> &ServerHandle {
         &self.server
     }
 
-    pub fn watch(&self) -> &WatchHandle {
+    pub(crate) fn watch(&self) -> &WatchHandle {
         &self.watch
     }
 
-    pub fn outbox(&self) -> &Arc<Outbox> {
+    pub(crate) fn outbox(&self) -> &Arc<Outbox> {
         &self.outbox
     }
 
     /// Returns the receiver of messages from other members, and the ids that they must use.
-    pub fn inbound(&self) -> (&Arc<PeerHandler>, Ids) {
+    pub(crate) fn inbound(&self) -> (&Arc<PeerHandler>, Ids) {
         (&self.inbound, self.ids)
     }
 
     /// Ends watch streams and hands leadership over. Active requests continue, except after a
     /// fault.
-    pub fn begin_stop(&self) {
+    pub(crate) fn begin_stop(&self) {
         self.watch.stop();
         if self.is_healthy() {
             self.server.node().hand_over();
@@ -227,7 +227,7 @@ impl RunningMember {
 
     /// Stops consensus and ends the requests that wait for it. A leader without a successor tries
     /// to hand over a little longer.
-    pub fn end_requests(&self) {
+    pub(crate) fn end_requests(&self) {
         // Waiting requests end first. Otherwise a write that may be applied could be reported as
         // refused.
         self.server.pending_requests().close();
@@ -243,7 +243,7 @@ impl RunningMember {
     ///
     /// # Errors
     /// The fault that stopped the member, if there was one.
-    pub fn end(self) -> Result<(), ServeError> {
+    pub(crate) fn end(self) -> Result<(), ServeError> {
         let Self { flush, faults, raft, apply, flusher, has_left, was_removed, .. } = self;
         for (name, thread) in [("raft", raft), ("apply", apply)] {
             if thread.join().is_err() {

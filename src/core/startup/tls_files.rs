@@ -18,7 +18,7 @@ use crate::{
 
 /// The TLS configurations that the settings require.
 #[derive(Clone, Default)]
-pub struct MemberTls {
+pub(crate) struct MemberTls {
     /// For clients and metrics.
     pub clients: Option<Arc<ServerTls>>,
     /// For other members.
@@ -32,7 +32,7 @@ impl MemberTls {
     ///
     /// # Errors
     /// If a file cannot be read or used.
-    pub fn new(config: &ServerConfig) -> Result<Self, ServeError> {
+    pub(crate) fn new(config: &ServerConfig) -> Result<Self, ServeError> {
         let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
         let clients =
             [&config.listen_client, &config.listen_client_http, &config.listen_metrics].iter().any(|urls| listening(urls));
@@ -64,7 +64,7 @@ impl MemberTls {
     }
 
     /// Reports the expiry dates of the files as metrics.
-    pub fn report_to(&self, metrics: &Arc<Metrics>) {
+    pub(crate) fn report_to(&self, metrics: &Arc<Metrics>) {
         let report = |port: &'static str| {
             let metrics = Arc::clone(metrics);
             move |expiries: &Expiries| {
@@ -106,7 +106,7 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
 ///
 /// # Errors
 /// If a file cannot be read or used.
-pub fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>, TlsError> {
+pub(crate) fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>, TlsError> {
     let others = config.initial_cluster.iter().flat_map(|member| &member.peer_urls);
     let mut urls = others.chain(&config.initial_advertise_peer_urls);
     if config.peer_tls == TlsSettings::default() && !urls.any(|url| url.starts_with("https:") || url.starts_with("unixs:")) {

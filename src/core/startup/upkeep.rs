@@ -18,7 +18,7 @@ use quorate_storage::{backend::Backend, data_dir::notes::LastRun};
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Refuses a quota that was lowered below the stored data. A member that has filled its quota may start.
-pub fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
+pub(crate) fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
     let in_use = backend.state().durable.sizes()?.in_use;
     // Without a sign, "no limit" is above all quotas.
     let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
@@ -29,7 +29,12 @@ pub fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Resu
 ///
 /// # Errors
 /// The fault with which the member must stop.
-pub async fn start(config: &ServerConfig, server: &ServerHandle, outbox: Arc<Outbox>, is_restart: bool) -> Result<(), String> {
+pub(crate) async fn start(
+    config: &ServerConfig,
+    server: &ServerHandle,
+    outbox: Arc<Outbox>,
+    is_restart: bool,
+) -> Result<(), String> {
     let saved = last_run(server);
     save(config.data_dir.clone(), server).await;
     exclusion(server).map_or(Ok(()), Err)?;

@@ -34,7 +34,7 @@ impl AlarmKind {
         AlarmRequest { action: action.into(), member_id, alarm: self as i32 }
     }
 
-    pub fn from_number(number: u32) -> Option<Self> {
+    pub(crate) fn from_number(number: u32) -> Option<Self> {
         match number {
             1 => Some(Self::NoSpace),
             2 => Some(Self::Corrupt),
@@ -111,7 +111,7 @@ impl Alarms {
 }
 
 /// Returns the key in [`Table::Alarm`].
-pub fn row_key(kind: AlarmKind, member: u64) -> [u8; 12] {
+pub(crate) fn row_key(kind: AlarmKind, member: u64) -> [u8; 12] {
     let mut key = [0; 12];
     key[..4].copy_from_slice(&(kind as u32).to_be_bytes());
     key[4..].copy_from_slice(&member.to_be_bytes());

@@ -55,7 +55,7 @@ impl KeyRange {
 
     /// Returns whether `key` lies below the end of the range. The caller checks that it is not
     /// below the start.
-    pub fn ends_after(&self, key: &[u8]) -> bool {
+    pub(crate) fn ends_after(&self, key: &[u8]) -> bool {
         match self {
             Self::One(one) => key <= one.as_ref(),
             Self::Between(_, end) => key < end.as_ref(),

@@ -11,9 +11,9 @@ pub struct Revision {
 }
 
 /// Length of a record key without the tombstone mark: `main`, an underscore, `sub`.
-pub const RECORD_KEY_BYTES: usize = 17;
+pub(crate) const RECORD_KEY_BYTES: usize = 17;
 /// Last byte of a tombstone's record key.
-pub const TOMBSTONE_MARK: u8 = b't';
+pub(crate) const TOMBSTONE_MARK: u8 = b't';
 
 impl Revision {
     /// Creates a revision from its two parts.

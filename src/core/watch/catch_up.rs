@@ -64,7 +64,7 @@ impl ReadOrder {
 
 impl WatchHub {
     /// Whether [`Self::catch_up`] has work.
-    pub fn is_catching_up(&self) -> bool {
+    pub(crate) fn is_catching_up(&self) -> bool {
         !(self.behind.is_empty() && self.resuming.is_empty())
     }
 
@@ -73,7 +73,7 @@ impl WatchHub {
     ///
     /// # Errors
     /// [`WatchFault`] if history is unreadable.
-    pub fn catch_up(&mut self) -> Result<(), WatchFault> {
+    pub(crate) fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
         let Some(from) = self.read_order.next(&self.behind) else { return Ok(()) };
         let compacted = self.history.compact_revision();

@@ -118,7 +118,7 @@ const FRAGMENT_FLAG_BYTES: usize = 2;
 /// size of a response without events. An event that is larger than the limit is sent alone.
 ///
 /// Source: etcd 3.7, `fragment` of a watch.
-pub fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> {
+pub(crate) fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> {
     if overhead + events.encoded_len() < limit {
         return vec![events.clone()];
     }
@@ -139,11 +139,11 @@ pub fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> 
 
 /// The outlet of a stream is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Full;
+pub(crate) struct Full;
 
 /// The queue of responses from a watch stream to its client, with limited capacity. A closed one
 /// accepts everything and drops it.
-pub trait Outlet: Send + Sync {
+pub(crate) trait Outlet: Send + Sync {
     /// Queues events, progress or the end of a compacted watcher.
     ///
     /// # Errors

@@ -25,13 +25,13 @@ pub(super) struct RevisionEvents<'a> {
 }
 
 impl<'a> RevisionEvents<'a> {
-    pub fn new(history: &'a dyn History, revision: &'a RevisionChanges) -> Self {
+    pub(crate) fn new(history: &'a dyn History, revision: &'a RevisionChanges) -> Self {
         Self { history, revision, plain: Vec::new(), with_previous: Vec::new() }
     }
 
     /// Returns the events of these changes that `format` includes, and their number. `None` if
     /// there are none.
-    pub fn select(&mut self, matched: &[u32], format: EventFormat) -> Result<Option<(Events, u64)>, WatchFault> {
+    pub(crate) fn select(&mut self, matched: &[u32], format: EventFormat) -> Result<Option<(Events, u64)>, WatchFault> {
         let mut parts = Vec::with_capacity(matched.len());
         for &at in matched {
             let at = at as usize;

@@ -37,7 +37,7 @@ pub(super) struct Groups {
 
 impl Groups {
     /// Adds a watcher to the group of these keys, and creates the group if needed.
-    pub fn join(&mut self, keys: Keys) -> GroupId {
+    pub(crate) fn join(&mut self, keys: Keys) -> GroupId {
         let known = match &keys {
             Keys::One(key) => self.by_key.get(key).copied(),
             Keys::Range { start, end } => self.by_range.get(start, end),
@@ -49,7 +49,7 @@ impl Groups {
 
     /// Removes a watcher, which must not be in the synced list any more. An empty group is removed
     /// too.
-    pub fn leave(&mut self, id: GroupId) {
+    pub(crate) fn leave(&mut self, id: GroupId) {
         let group = &mut self.groups[id];
         group.members -= 1;
         if group.members > 0 {
@@ -64,11 +64,11 @@ impl Groups {
         }
     }
 
-    pub fn get(&self, id: GroupId) -> &Group {
+    pub(crate) fn get(&self, id: GroupId) -> &Group {
         &self.groups[id]
     }
 
-    pub fn get_mut(&mut self, id: GroupId) -> &mut Group {
+    pub(crate) fn get_mut(&mut self, id: GroupId) -> &mut Group {
         &mut self.groups[id]
     }
 
@@ -77,7 +77,7 @@ impl Groups {
     ///
     /// Many changes may match many overlapping ranges. Returns the groups that must read this revision
     /// from history then, in slices.
-    pub fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
+    pub(crate) fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
         let mut matches = 0;
         let Self { groups, by_key, by_range } = self;
         for (at, change) in revision.changes.iter().enumerate() {

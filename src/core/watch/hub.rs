@@ -17,7 +17,7 @@ use super::{
 };
 
 /// Identifies a stream. Ids are not reused.
-pub type StreamId = u64;
+pub(crate) type StreamId = u64;
 
 /// Progress requests of one stream that may wait for the hub to reach a revision. More are dropped.
 const WAITING_PROGRESS_MAX: usize = 128;
@@ -33,11 +33,11 @@ const RESUMED_AT_ONCE: usize = 128;
 const MERGED_PART: usize = 16;
 
 /// Bytes that a watcher counts for, in addition to its keys.
-pub const WATCHER_BYTES: usize = 512;
+pub(crate) const WATCHER_BYTES: usize = 512;
 
 /// Limits of the number of watchers, in bytes that they count for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WatchLimits {
+pub(crate) struct WatchLimits {
     pub stream_bytes: usize,
     pub all_bytes: usize,
     /// What each stream may have even if `all_bytes` is exceeded.
@@ -46,7 +46,7 @@ pub struct WatchLimits {
 
 #[cfg(test)]
 impl WatchLimits {
-    pub const ANY: Self = Self { stream_bytes: usize::MAX, all_bytes: usize::MAX, guaranteed_bytes: usize::MAX };
+    pub(crate) const ANY: Self = Self { stream_bytes: usize::MAX, all_bytes: usize::MAX, guaranteed_bytes: usize::MAX };
 }
 
 /// Metrics of the hub.
@@ -63,7 +63,7 @@ pub struct HubStats {
 }
 
 /// Distributes revisions to watchers. See the [module](super).
-pub struct WatchHub {
+pub(crate) struct WatchHub {
     pub(super) history: Arc<dyn History>,
     interest: Arc<Interest>,
     /// Synced watchers have everything up to this revision. Meaningless without watchers.
@@ -110,7 +110,7 @@ struct Stream {
 
 impl WatchHub {
     /// Creates a hub without streams. Revisions are passed to it only while `interest` is set.
-    pub fn new(history: Arc<dyn History>, interest: Arc<Interest>, bounds: WatchLimits) -> Self {
+    pub(crate) fn new(history: Arc<dyn History>, interest: Arc<Interest>, bounds: WatchLimits) -> Self {
         Self {
             history,
             interest,
@@ -132,7 +132,7 @@ impl WatchHub {
         }
     }
 
-    pub fn facts(&self) -> HubStats {
+    pub(crate) fn facts(&self) -> HubStats {
         HubStats {
             streams: self.streams.len(),
             watchers: self.watchers.len(),
@@ -143,7 +143,7 @@ impl WatchHub {
     }
 
     /// Opens a stream whose responses go to `outlet`. An id must not be used twice.
-    pub fn open_stream(&mut self, stream: StreamId, outlet: Arc<dyn Outlet>) {
+    pub(crate) fn open_stream(&mut self, stream: StreamId, outlet: Arc<dyn Outlet>) {
         let opened = Stream {
             outlet,
             watchers: BTreeMap::new(),
@@ -159,7 +159,7 @@ impl WatchHub {
 
     /// Closes a stream. Nothing is sent, and an unknown id is ignored. [`Self::remove_closed_watchers`]
     /// removes its watchers later.
-    pub fn close_stream(&mut self, stream: StreamId) {
+    pub(crate) fn close_stream(&mut self, stream: StreamId) {
         let Some(closed) = self.streams.remove(&stream) else { return };
         self.waiting_progress.remove(&stream);
         self.resuming.remove(&stream);
@@ -167,7 +167,7 @@ impl WatchHub {
     }
 
     /// Removes some of the watchers of closed streams. Returns whether more are left.
-    pub fn remove_closed_watchers(&mut self) -> bool {
+    pub(crate) fn remove_closed_watchers(&mut self) -> bool {
         let left = self.closed.len().saturating_sub(CLOSED_REMOVED_AT_ONCE);
         for index in self.closed.split_off(left) {
             self.remove_watcher(index);
@@ -176,12 +176,12 @@ impl WatchHub {
     }
 
     /// Whether the hub has work that no further input will trigger.
-    pub fn has_work(&self) -> bool {
+    pub(crate) fn has_work(&self) -> bool {
         self.is_catching_up() || !self.closed.is_empty()
     }
 
     /// Creates a watcher, or refuses it. Sends one response in either case, before any event.
-    pub fn create(&mut self, stream: StreamId, spec: WatchSpec) {
+    pub(crate) fn create(&mut self, stream: StreamId, spec: WatchSpec) {
         let Some(asking) = self.streams.get(&stream) else { return };
         let keys = match validate(asking, &spec) {
             Ok(keys) => keys,
@@ -227,12 +227,12 @@ impl WatchHub {
 
     /// Sends a refusal for a watcher that was not created, in order with the stream's other
     /// responses.
-    pub fn reject(&self, stream: StreamId, rejection: Rejection) {
+    pub(crate) fn reject(&self, stream: StreamId, rejection: Rejection) {
         self.reply(stream, -1, Notice::Rejected(rejection));
     }
 
     /// Cancels a watcher. Sends one response, and nothing after it. An unknown id gets no response.
-    pub fn cancel(&mut self, stream: StreamId, watch_id: i64) {
+    pub(crate) fn cancel(&mut self, stream: StreamId, watch_id: i64) {
         let Some(asking) = self.streams.get_mut(&stream) else { return };
         let Some(index) = asking.watchers.remove(&watch_id) else { return };
         self.remove_watcher(index);
@@ -243,7 +243,7 @@ impl WatchHub {
     /// Requests the progress of the whole stream. The response follows when the hub has reached the
     /// revision that is readable now, so it covers every earlier read. There is no response if a
     /// watcher of the stream is not synced then, or has not started.
-    pub fn progress_request(&mut self, stream: StreamId) {
+    pub(crate) fn progress_request(&mut self, stream: StreamId) {
         let current = self.history.current_revision();
         let Some(asking) = self.streams.get_mut(&stream) else { return };
         if asking.watchers.is_empty() {
@@ -258,7 +258,7 @@ impl WatchHub {
     /// Handles the stream's timer: reports progress to each watcher that requested it, is synced,
     /// and had no events since the last tick. If the outlet is full, the next tick begins with the
     /// rest.
-    pub fn progress_tick(&mut self, stream: StreamId) {
+    pub(crate) fn progress_tick(&mut self, stream: StreamId) {
         let Some(ticking) = self.streams.get_mut(&stream) else { return };
         let first = ticking.progress_from;
         let mut next = None;
@@ -280,7 +280,7 @@ impl WatchHub {
 
     /// Reports that the stream's outlet has capacity. Some of its blocked watchers continue, those
     /// that are furthest behind first, and the rest later, until the outlet is full again.
-    pub fn on_capacity(&mut self, stream: StreamId) {
+    pub(crate) fn on_capacity(&mut self, stream: StreamId) {
         for _ in 0..RESUMED_AT_ONCE {
             let next = self.streams.get_mut(&stream).and_then(|stream| stream.blocked.pop_first());
             let Some((from, index)) = next else {
@@ -304,7 +304,7 @@ impl WatchHub {
     ///
     /// # Errors
     /// [`WatchFault`] if a previous value could not be read.
-    pub fn on_changes(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
+    pub(crate) fn on_changes(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
         if self.watchers.is_empty() {
             return Ok(());
         }
@@ -322,7 +322,7 @@ impl WatchHub {
 
     /// Reports that revisions were lost, or that a newer store replaced the old one. All synced
     /// watchers read history.
-    pub fn fall_behind(&mut self) {
+    pub(crate) fn fall_behind(&mut self) {
         if self.watchers.is_empty() {
             return;
         }

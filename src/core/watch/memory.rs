@@ -14,7 +14,7 @@ use super::{Change, ChangeKind, Delivery, Full, History, HistoryError, Notice, O
 
 /// A history in memory.
 #[derive(Default)]
-pub struct MemoryHistory(Mutex<Inner>);
+pub(crate) struct MemoryHistory(Mutex<Inner>);
 
 #[derive(Default)]
 struct Inner {
@@ -29,16 +29,16 @@ struct Inner {
 
 /// A change to commit.
 #[derive(Clone, Debug)]
-pub enum Op {
+pub(crate) enum Op {
     Put(String, String),
     Delete(String),
 }
 
-pub fn put(key: &str, value: &str) -> Op {
+pub(crate) fn put(key: &str, value: &str) -> Op {
     Op::Put(key.into(), value.into())
 }
 
-pub fn delete(key: &str) -> Op {
+pub(crate) fn delete(key: &str) -> Op {
     Op::Delete(key.into())
 }
 
@@ -56,7 +56,7 @@ impl Inner {
 impl MemoryHistory {
     /// Commits the operations as one revision, which is readable at once. The caller may pass it to
     /// the hub or not.
-    pub fn commit(&self, ops: &[Op]) -> Arc<RevisionChanges> {
+    pub(crate) fn commit(&self, ops: &[Op]) -> Arc<RevisionChanges> {
         let mut inner = self.0.lock();
         let revision = inner.current() + 1;
         let changes = ops
@@ -89,7 +89,7 @@ impl MemoryHistory {
     }
 
     /// Removes what a compaction at `at` removes.
-    pub fn compact(&self, at: i64) {
+    pub(crate) fn compact(&self, at: i64) {
         let mut inner = self.0.lock();
         inner.compact_revision = Some(at);
         let mut kept = BTreeSet::<Bytes>::new();
@@ -110,12 +110,12 @@ impl MemoryHistory {
     }
 
     /// Makes all further reads fail.
-    pub fn fail_reads(&self, why: &str) {
+    pub(crate) fn fail_reads(&self, why: &str) {
         self.0.lock().fault = Some(why.into());
     }
 
     /// The number of slices that were read.
-    pub fn reads(&self) -> usize {
+    pub(crate) fn reads(&self) -> usize {
         self.0.lock().reads
     }
 }
@@ -161,7 +161,7 @@ impl History for MemoryHistory {
 
 /// Stores responses until a test takes them. Accepts events while it has fewer than `capacity`
 /// responses.
-pub struct MemoryOutlet {
+pub(crate) struct MemoryOutlet {
     pub queue: Mutex<VecDeque<Delivery>>,
     pub capacity: usize,
     /// How often a response was refused.
@@ -169,7 +169,7 @@ pub struct MemoryOutlet {
 }
 
 impl MemoryOutlet {
-    pub fn new(capacity: usize) -> Arc<Self> {
+    pub(crate) fn new(capacity: usize) -> Arc<Self> {
         Arc::new(Self { queue: Mutex::default(), capacity, refusals: Mutex::default() })
     }
 }
@@ -191,7 +191,7 @@ impl Outlet for MemoryOutlet {
 }
 
 /// Decodes the events of a delivery.
-pub fn decode(delivery: &Delivery) -> Vec<Event> {
+pub(crate) fn decode(delivery: &Delivery) -> Vec<Event> {
     let Notice::Events(events) = &delivery.notice else { return Vec::new() };
     let decode = |encoded: Bytes| {
         let mut body = encoded.slice(1..);
@@ -201,7 +201,7 @@ pub fn decode(delivery: &Delivery) -> Vec<Event> {
 }
 
 /// Formats an event: `a=1@2 (0)` for a put with its previous value, `-a@3` for a delete.
-pub fn show(event: &Event) -> String {
+pub(crate) fn show(event: &Event) -> String {
     let kv = event.kv.as_ref().unwrap();
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).unwrap();
     let previous = event.prev_kv.as_ref().map(|kv| format!(" ({})", text(&kv.value))).unwrap_or_default();

@@ -57,13 +57,14 @@ use std::sync::{
 
 use bytes::Bytes;
 
-pub use self::{
-    delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, fragments},
+pub(crate) use self::delivery::{Events, Full};
+pub(crate) use self::{
+    delivery::{Delivery, Notice, Outlet, Rejection, fragments},
     hub::{HubStats, StreamId, WatchHub, WatchLimits},
     watcher::{Filters, WatchSpec},
 };
 
-pub use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
+pub(crate) use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 /// Why history could not be read.
 #[derive(Debug)]
@@ -96,11 +97,11 @@ pub struct WatchFault(pub String);
 
 /// Whether there are any watchers. A member without watchers need not pass revisions to the hub.
 #[derive(Debug, Default)]
-pub struct Interest(AtomicBool);
+pub(crate) struct Interest(AtomicBool);
 
 impl Interest {
     /// Must be called *after* a revision was made readable.
-    pub fn any(&self) -> bool {
+    pub(crate) fn any(&self) -> bool {
         self.0.load(Ordering::SeqCst)
     }
 

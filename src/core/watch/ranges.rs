@@ -36,7 +36,7 @@ pub(super) enum Keys {
 
 impl Keys {
     /// Converts a key and range end of the wire format. `None` if the range is empty.
-    pub fn parse(key: &Bytes, range_end: &Bytes) -> Option<Self> {
+    pub(crate) fn parse(key: &Bytes, range_end: &Bytes) -> Option<Self> {
         let start = if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() };
         match range_end.as_ref() {
             [] => Some(Self::One(start)),
@@ -47,14 +47,14 @@ impl Keys {
     }
 
     /// The lowest key of the range.
-    pub fn start(&self) -> &Bytes {
+    pub(crate) fn start(&self) -> &Bytes {
         match self {
             Self::One(only) => only,
             Self::Range { start, .. } => start,
         }
     }
 
-    pub fn contains(&self, key: &[u8]) -> bool {
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
         match self {
             Self::One(only) => only == key,
             Self::Range { start, end } => start.as_ref() <= key && end.is_beyond(key),
@@ -92,7 +92,7 @@ impl<T> Default for RangeIndex<T> {
 }
 
 impl<T: Copy> RangeIndex<T> {
-    pub fn get(&self, start: &Bytes, end: &End) -> Option<T> {
+    pub(crate) fn get(&self, start: &Bytes, end: &End) -> Option<T> {
         let mut link = self.root;
         while let Some(at) = link {
             let node = &self.nodes[at];
@@ -106,18 +106,18 @@ impl<T: Copy> RangeIndex<T> {
     }
 
     /// Inserts a range, which must not be in the index yet.
-    pub fn insert(&mut self, start: Bytes, end: End, value: T) {
+    pub(crate) fn insert(&mut self, start: Bytes, end: End, value: T) {
         let last = self.nodes.vacant_key();
         let new = self.nodes.insert(Node { start, end, value, left: None, right: None, height: 1, last });
         self.root = Some(self.insert_below(self.root, new));
     }
 
-    pub fn remove(&mut self, start: &Bytes, end: &End) {
+    pub(crate) fn remove(&mut self, start: &Bytes, end: &End) {
         self.root = self.remove_below(self.root, start, end);
     }
 
     /// Calls `found` with the value of each range that contains `key`.
-    pub fn search(&self, key: &[u8], mut found: impl FnMut(T)) {
+    pub(crate) fn search(&self, key: &[u8], mut found: impl FnMut(T)) {
         self.search_below(self.root, key, &mut found);
     }
 

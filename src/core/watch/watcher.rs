@@ -41,14 +41,14 @@ pub(super) struct EventFormat {
 
 impl EventFormat {
     /// Number of different formats.
-    pub const COUNT: usize = 8;
+    pub(crate) const COUNT: usize = 8;
 
     /// In `[0, COUNT)`.
-    pub fn index(self) -> usize {
+    pub(crate) fn index(self) -> usize {
         usize::from(self.prev_kv) | usize::from(self.filters.no_put) << 1 | usize::from(self.filters.no_delete) << 2
     }
 
-    pub fn wants(self, kind: ChangeKind) -> bool {
+    pub(crate) fn wants(self, kind: ChangeKind) -> bool {
         match kind {
             ChangeKind::Put => !self.filters.no_put,
             ChangeKind::Delete => !self.filters.no_delete,
@@ -88,31 +88,31 @@ pub(super) struct Watcher {
 
 impl Watcher {
     /// Sends events with `revision` in the header.
-    pub fn send_events(&mut self, revision: i64, events: Events) -> Result<(), Full> {
+    pub(crate) fn send_events(&mut self, revision: i64, events: Events) -> Result<(), Full> {
         self.outlet.try_send(self.delivery(revision, Notice::Events(events)))?;
         self.quiet = false;
         Ok(())
     }
 
-    pub fn delivery(&self, revision: i64, notice: Notice) -> Delivery {
+    pub(crate) fn delivery(&self, revision: i64, notice: Notice) -> Delivery {
         Delivery { watch_id: self.id, revision, may_fragment: self.may_fragment, notice }
     }
 
     /// Records its new index in the group's list.
-    pub fn set_slot(&mut self, to: usize) {
+    pub(crate) fn set_slot(&mut self, to: usize) {
         let State::Synced { slot, .. } = &mut self.state else { unreachable!("only synced watchers are in the list") };
         *slot = to;
     }
 
     /// The next revision to read. The watcher must be behind.
-    pub fn reads_from(&self) -> i64 {
+    pub(crate) fn reads_from(&self) -> i64 {
         let State::Behind { from } = self.state else { unreachable!("only watchers that are behind are listed") };
         from
     }
 
     /// The revision up to which the watcher has everything, if it is synced and has started. That
     /// is `hub_revision`, or a later one if it read history that the hub has yet to get.
-    pub fn synced_revision(&self, hub_revision: i64) -> Option<i64> {
+    pub(crate) fn synced_revision(&self, hub_revision: i64) -> Option<i64> {
         let State::Synced { from, .. } = self.state else { return None };
         let level = hub_revision.max(from - 1);
         (self.start_revision <= level).then_some(level)

@@ -47,17 +47,17 @@ struct CallRoute {
 }
 
 impl Calls {
-    pub fn into_operations(self) -> Vec<Operation> {
+    pub(crate) fn into_operations(self) -> Vec<Operation> {
         self.operations
     }
 
     /// Returns the token of a request.
-    pub fn token(&self, number: usize) -> Option<String> {
+    pub(crate) fn token(&self, number: usize) -> Option<String> {
         self.tokens[number].clone()
     }
 
     /// Returns the position of the member that received the request.
-    pub fn member(&self, number: usize) -> usize {
+    pub(crate) fn member(&self, number: usize) -> usize {
         self.routes[number].member
     }
 }

@@ -75,7 +75,7 @@ pub(super) struct Transfer {
 
 impl Transfer {
     /// Returns whether this machine is the sender or the receiver.
-    pub fn is_of(&self, at: usize) -> bool {
+    pub(crate) fn is_of(&self, at: usize) -> bool {
         self.from == at || self.to == at
     }
 }

@@ -104,7 +104,7 @@ enum Event {
 }
 
 /// The cluster, its clients and the event queue.
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub(super) now: Nanos,
     sequence: u64,
     queue: BTreeMap<(Nanos, u64), Event>,
@@ -169,7 +169,7 @@ enum Phase {
 }
 
 /// What happened in a run: input of the checkers and of the report.
-pub struct RunRecord {
+pub(crate) struct RunRecord {
     pub now: Nanos,
     pub history: History,
     pub trace: Trace,
@@ -184,7 +184,7 @@ pub struct RunRecord {
 
 impl Cluster {
     /// Starts all members and schedules the first events.
-    pub fn new(options: &Options, metrics: Arc<Metrics>, bug: Option<Bug>) -> Self {
+    pub(crate) fn new(options: &Options, metrics: Arc<Metrics>, bug: Option<Bug>) -> Self {
         let mut random = Random::new(options.seed);
         let plan = Plan::draw(options, &mut random.fork());
         let member_options = member_options(&plan, options.seed, bug);
@@ -272,7 +272,7 @@ impl Cluster {
     }
 
     /// Runs until the end.
-    pub fn run(mut self) -> RunRecord {
+    pub(crate) fn run(mut self) -> RunRecord {
         while !self.finished
             && let Some(((now, _), event)) = self.queue.pop_first()
         {

@@ -88,7 +88,7 @@ pub(super) struct Acknowledged {
 }
 
 impl Operator {
-    pub fn new(mut random: Random, members: usize) -> Self {
+    pub(crate) fn new(mut random: Random, members: usize) -> Self {
         Self { member: random.below(members), random, jobs: VecDeque::new(), waits_for: None, retries: 0 }
     }
 

@@ -73,7 +73,7 @@ struct OpenStream {
 }
 
 impl Watcher {
-    pub fn new(id: u32, random: &mut Random) -> Self {
+    pub(crate) fn new(id: u32, random: &mut Random) -> Self {
         let mut random = random.fork();
         let count = 1 + random.below(WATCHES);
         let watches = (1..=count as i64).map(|watch_id| Watch::draw(watch_id, &mut random)).collect();

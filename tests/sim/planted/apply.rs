@@ -18,7 +18,7 @@ use quorate_storage::revision::Revision;
 
 /// What the bugs of one process remember between steps.
 #[derive(Default)]
-pub struct ApplyBugs {
+pub(crate) struct ApplyBugs {
     /// The member that the last membership change added.
     added: Option<Member>,
     /// The id of the last applied proposal of this member.
@@ -30,7 +30,7 @@ impl ApplyBugs {
     ///
     /// # Errors
     /// The fault for which the member stops.
-    pub fn step(&mut self, bug: Option<Bug>, assembly: &mut Assembly) -> Result<bool, Fault> {
+    pub(crate) fn step(&mut self, bug: Option<Bug>, assembly: &mut Assembly) -> Result<bool, Fault> {
         match bug {
             Some(Bug::LogCutTooEarly) => report_applied_as_flushed(assembly),
             Some(Bug::LeaseKeepsKey) => keep_keys_attached(assembly),

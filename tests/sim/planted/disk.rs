@@ -21,7 +21,7 @@ use quorate_storage::{
 const READABLE: &str = "a simulated disk works after its repair";
 
 /// Damages the disk of a member that is about to start again.
-pub fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
+pub(crate) fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
     let log = disk.state().expect(READABLE);
     let write = |write: LogWrite| disk.write(&[write]).expect(READABLE);
     match bug {
@@ -59,7 +59,7 @@ pub fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
 }
 
 /// Damages a received snapshot before it replaces the `old` database.
-pub fn damage_snapshot(bug: Option<Bug>, old: &dyn Durable, snapshot: &dyn Durable) {
+pub(crate) fn damage_snapshot(bug: Option<Bug>, old: &dyn Durable, snapshot: &dyn Durable) {
     match bug {
         Some(Bug::SnapshotWithoutLeases) => clear(snapshot, &[Table::Lease, Table::Attach]),
         Some(Bug::SnapshotWithoutUsers) => clear(snapshot, &[Table::User, Table::Role]),
@@ -75,7 +75,7 @@ pub fn damage_snapshot(bug: Option<Bug>, old: &dyn Durable, snapshot: &dyn Durab
 ///
 /// # Errors
 /// If the disk is full.
-pub fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> {
+pub(crate) fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> {
     let compact = store.compact_revision();
     let tombstone = match bug {
         Some(Bug::LostTombstone) => true,

@@ -10,7 +10,7 @@ use quorate_core::parts::message_type;
 use quorate_raft::{LogStore, Role};
 
 /// Changes a message between members.
-pub fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {
+pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {
     match (bug, message.r#type) {
         (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
         (Some(Bug::CommittedOlderTerm), message_type::APPEND) => {
@@ -28,12 +28,12 @@ pub fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::
 }
 
 /// Returns whether the network delivers this message twice.
-pub fn repeats_message(bug: Option<Bug>, message: &wire::Message) -> bool {
+pub(crate) fn repeats_message(bug: Option<Bug>, message: &wire::Message) -> bool {
     bug == Some(Bug::ProposedTwice) && message.r#type == message_type::PROPOSE
 }
 
 /// Acknowledges the entries of the current leader that a follower has not synced yet.
-pub fn acknowledge_early(bug: Option<Bug>, process: &Process) {
+pub(crate) fn acknowledge_early(bug: Option<Bug>, process: &Process) {
     if bug != Some(Bug::AcknowledgedBeforeSync) {
         return;
     }

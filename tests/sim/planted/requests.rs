@@ -24,7 +24,7 @@ use quorate_verify::history::{Answer, Call, Outcome};
 
 /// What the bugs of one process remember between requests.
 #[derive(Default)]
-pub struct RequestBugs {
+pub(crate) struct RequestBugs {
     /// The read index of the latest quorum round, once the round has ended.
     round: RefCell<Rc<OnceCell<Option<u64>>>>,
     round_started: Cell<Option<Instant>>,
@@ -37,7 +37,7 @@ impl RequestBugs {
     ///
     /// # Errors
     /// The refusal, if the client may not do this.
-    pub async fn intercept(
+    pub(crate) async fn intercept(
         &self,
         bug: Option<Bug>,
         server: &ServerHandle,
@@ -92,7 +92,7 @@ impl RequestBugs {
 }
 
 /// Swaps the responses of the first two puts.
-pub fn swap_answers(bug: Option<Bug>, done: &mut [(usize, Outcome)]) {
+pub(crate) fn swap_answers(bug: Option<Bug>, done: &mut [(usize, Outcome)]) {
     let mut puts = done.iter_mut().map(|(_, outcome)| outcome).filter(|it| matches!(it, Outcome::Answered(Answer::Put(_))));
     if bug == Some(Bug::SwappedAnswers)
         && let (Some(one), Some(other)) = (puts.next(), puts.next())

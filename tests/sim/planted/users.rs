@@ -22,7 +22,7 @@ type ReadByRoles = (Vec<String>, Bytes, Bytes);
 
 /// Caches of one process that are never invalidated.
 #[derive(Default)]
-pub struct UserBugs {
+pub(crate) struct UserBugs {
     may_read: RefCell<BTreeMap<ReadByRoles, bool>>,
     /// The password that each user had at the first login.
     passwords: RefCell<BTreeMap<String, String>>,
@@ -33,7 +33,7 @@ impl UserBugs {
     ///
     /// # Errors
     /// The refusal, if the faulty check denies the request.
-    pub async fn intercept(
+    pub(crate) async fn intercept(
         &self,
         bug: Option<Bug>,
         server: &ServerHandle,
@@ -89,7 +89,7 @@ impl UserBugs {
 }
 
 /// Creates the authenticator of a member with this bug.
-pub fn authenticator(bug: Option<Bug>, token_ttl: Duration, clock: Clock, numbers: RandomNumbers) -> Authenticator {
+pub(crate) fn authenticator(bug: Option<Bug>, token_ttl: Duration, clock: Clock, numbers: RandomNumbers) -> Authenticator {
     let token_ttl = if bug == Some(Bug::TokensShortLived) { Duration::from_secs(1) } else { token_ttl };
     // These bugs bypass the real check with `root_credentials`.
     let certificates_name_users = matches!(bug, Some(Bug::PermissionCheckedEarly | Bug::CachedPermissionKept));
@@ -97,7 +97,7 @@ pub fn authenticator(bug: Option<Bug>, token_ttl: Duration, clock: Clock, number
 }
 
 /// Returns the credentials of a client whose certificate names root.
-pub fn root_credentials() -> RequestCredentials {
+pub(crate) fn root_credentials() -> RequestCredentials {
     let mut extensions = Extensions::new();
     extensions.insert(PeerCertificate { common_name: ROOT.into(), dns_names: [].into(), ip_addresses: [].into() });
     RequestCredentials::of_stream(&HeaderMap::new(), &extensions)

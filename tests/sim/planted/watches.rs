@@ -9,7 +9,7 @@ use super::Bug;
 use quorate_core::parts::ServerHandle;
 
 /// Changes the request for a watch before a member at revision `current` gets it.
-pub fn watch_request(bug: Option<Bug>, current: i64, mut request: WatchCreateRequest) -> WatchCreateRequest {
+pub(crate) fn watch_request(bug: Option<Bug>, current: i64, mut request: WatchCreateRequest) -> WatchCreateRequest {
     match bug {
         Some(Bug::WatchTwice) if request.start_revision > 1 => request.start_revision -= 1,
         Some(Bug::FutureWatchEarly) if request.start_revision > current => request.start_revision = current + 1,
@@ -19,7 +19,7 @@ pub fn watch_request(bug: Option<Bug>, current: i64, mut request: WatchCreateReq
 }
 
 /// Returns an immediate response to a progress request, whatever the watchers have received.
-pub fn watch_progress(bug: Option<Bug>, server: &ServerHandle) -> Option<WatchResponse> {
+pub(crate) fn watch_progress(bug: Option<Bug>, server: &ServerHandle) -> Option<WatchResponse> {
     let response =
         || WatchResponse { header: quorate_core::parts::header_at(server, 0), watch_id: -1, ..WatchResponse::default() };
     (bug == Some(Bug::ProgressAhead)).then(response)
@@ -27,7 +27,7 @@ pub fn watch_progress(bug: Option<Bug>, server: &ServerHandle) -> Option<WatchRe
 
 /// Returns what a client receives instead of a response. `is_blocked`: a watcher of the member waits
 /// for a slow client.
-pub fn watch_responses(bug: Option<Bug>, is_blocked: bool, mut response: WatchResponse) -> Vec<WatchResponse> {
+pub(crate) fn watch_responses(bug: Option<Bug>, is_blocked: bool, mut response: WatchResponse) -> Vec<WatchResponse> {
     let revision = |event: &Event| event.kv.as_ref().map(|kv| kv.mod_revision);
     match bug {
         Some(Bug::WatchGap) if is_blocked && !response.events.is_empty() => Vec::new(),

@@ -150,7 +150,7 @@ impl Answer {
     }
 
     /// Returns the header for changing it.
-    pub fn header_mut(&mut self) -> &mut Option<wire::ResponseHeader> {
+    pub(crate) fn header_mut(&mut self) -> &mut Option<wire::ResponseHeader> {
         match self {
             Self::Range(answer) => &mut answer.header,
             Self::Put(answer) => &mut answer.header,

@@ -20,7 +20,7 @@ impl Span {
     }
 
     /// Interprets the pair as a watch request does: an empty key means the lowest key.
-    pub fn of_watch(key: &Bytes, range_end: &Bytes) -> Self {
+    pub(crate) fn of_watch(key: &Bytes, range_end: &Bytes) -> Self {
         let key = if key.is_empty() { Bytes::from_static(b"\0") } else { key.clone() };
         Self { key, end: range_end.clone() }
     }
@@ -34,7 +34,7 @@ impl Span {
     }
 
     /// Returns the key if the span selects a single one.
-    pub fn single_key(&self) -> Option<&Bytes> {
+    pub(crate) fn single_key(&self) -> Option<&Bytes> {
         self.end.is_empty().then_some(&self.key)
     }
 

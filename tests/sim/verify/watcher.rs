@@ -34,7 +34,7 @@ impl Watcher {
     }
 
     /// Whether the request must be refused: its range is empty or its start revision is negative.
-    pub fn is_invalid(request: &WatchCreateRequest) -> bool {
+    pub(crate) fn is_invalid(request: &WatchCreateRequest) -> bool {
         request.start_revision < 0 || Span::of_watch(&request.key, &request.range_end).is_empty()
     }
 
@@ -52,7 +52,7 @@ impl Watcher {
     }
 
     /// Whether the revision has events for this watcher. Ignores its start revision.
-    pub fn has_events(&self, past: &Past, revision: i64) -> bool {
+    pub(crate) fn has_events(&self, past: &Past, revision: i64) -> bool {
         past.events(revision).iter().any(|event| self.matches(event))
     }
 

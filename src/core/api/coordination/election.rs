@@ -20,12 +20,12 @@ use super::{
 
 /// Serves `v3electionpb.Election`.
 #[derive(Clone)]
-pub struct ElectionService {
+pub(crate) struct ElectionService {
     local: LocalClient,
 }
 
 impl ElectionService {
-    pub fn new(local: LocalClient) -> Self {
+    pub(crate) fn new(local: LocalClient) -> Self {
         Self { local }
     }
 }

@@ -45,7 +45,7 @@ impl From<CoordinationError> for Status {
 /// As in etcd, the text stays and the code becomes `Unknown`. Faults of this member keep their
 /// code, and so do temporary errors such as a change of leader, so that clients can retry. etcd
 /// changes the latter too.
-pub fn relayed(status: &Status) -> Status {
+pub(crate) fn relayed(status: &Status) -> Status {
     let is_refusal = status.message().starts_with("etcdserver: ") && status.code() != Code::Unavailable;
     let code = if is_refusal { Code::Unknown } else { status.code() };
     Status::new(code, status.message())

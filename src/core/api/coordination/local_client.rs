@@ -38,7 +38,7 @@ const LEASE_TTL_SECS: i64 = 60;
 
 /// A client of this member's own services. Cheap to clone.
 #[derive(Clone)]
-pub struct LocalClient(Arc<Parts>);
+pub(crate) struct LocalClient(Arc<Parts>);
 
 struct Parts {
     server: ServerHandle,
@@ -47,7 +47,7 @@ struct Parts {
 }
 
 impl LocalClient {
-    pub fn new(server: ServerHandle, leases: LeaseService, hub: WatchHandle) -> Self {
+    pub(crate) fn new(server: ServerHandle, leases: LeaseService, hub: WatchHandle) -> Self {
         Self(Arc::new(Parts { server, leases, hub }))
     }
 
@@ -55,7 +55,7 @@ impl LocalClient {
     ///
     /// # Errors
     /// See [`check_metadata`].
-    pub fn accept_request<T>(&self, request: Request<T>) -> Result<(CallerClient, T), Status> {
+    pub(crate) fn accept_request<T>(&self, request: Request<T>) -> Result<(CallerClient, T), Status> {
         check_metadata(&self.0.server, request.metadata().as_ref())?;
         // Always keep the credentials: authentication may be turned on while the call waits.
         let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
@@ -66,13 +66,13 @@ impl LocalClient {
 /// A client that acts with the credentials of one call. The caller's permissions are checked on
 /// each access. Errors are converted by [`relayed`].
 #[derive(Clone)]
-pub struct CallerClient {
+pub(crate) struct CallerClient {
     local: LocalClient,
     credentials: RequestCredentials,
 }
 
 /// The result of a transaction.
-pub struct TxnResult {
+pub(crate) struct TxnResult {
     pub header: ResponseHeader,
     pub succeeded: bool,
     /// The first key that each range operation found.
@@ -80,7 +80,7 @@ pub struct TxnResult {
 }
 
 /// The first key of a range.
-pub struct FirstKey {
+pub(crate) struct FirstKey {
     pub header: ResponseHeader,
     pub kv: Option<KeyValue>,
 }
@@ -94,7 +94,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `LeaseGrant`.
-    pub async fn lease_or_new(&self, lease: i64) -> Result<i64, Status> {
+    pub(crate) async fn lease_or_new(&self, lease: i64) -> Result<i64, Status> {
         if lease != 0 {
             return Ok(lease);
         }
@@ -106,7 +106,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `LeaseRevoke`.
-    pub async fn revoke(&self, id: i64) -> Result<(), Status> {
+    pub(crate) async fn revoke(&self, id: i64) -> Result<(), Status> {
         let revoked = self.local.0.leases.revoke(&self.credentials, LeaseRevokeRequest { id }).await;
         revoked.map(|_| ()).map_err(|status| relayed(&status))
     }
@@ -115,7 +115,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `Range`.
-    pub async fn check_read(&self, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
+    pub(crate) async fn check_read(&self, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
         self.server().may_watch(&self.credentials, key, range_end).await.map_err(|status| relayed(&status))
     }
 
@@ -123,7 +123,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `Txn`.
-    pub async fn txn(&self, request: TxnRequest) -> Result<TxnResult, Status> {
+    pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResult, Status> {
         let answer =
             kv::txn(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
         let ranges = answer.responses.into_iter().filter_map(|op| match op.response {
@@ -141,7 +141,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `Range`.
-    pub async fn first_key(&self, request: RangeRequest) -> Result<FirstKey, Status> {
+    pub(crate) async fn first_key(&self, request: RangeRequest) -> Result<FirstKey, Status> {
         let RangeResponse { header, kvs, .. } =
             range(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
         Ok(FirstKey { header: header.unwrap_or_default(), kv: first(&kvs)? })
@@ -151,7 +151,7 @@ impl CallerClient {
     ///
     /// # Errors
     /// Same as `DeleteRange`.
-    pub async fn delete(&self, key: Bytes) -> Result<ResponseHeader, Status> {
+    pub(crate) async fn delete(&self, key: Bytes) -> Result<ResponseHeader, Status> {
         let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
         let answer = kv::delete_range(self.server().clone(), self.credentials.clone(), request)
             .await
@@ -163,7 +163,13 @@ impl CallerClient {
     ///
     /// # Errors
     /// [`WatchEnd::Refused`] if the caller may not read it.
-    pub async fn watch(&self, key: Bytes, range_end: Bytes, start_revision: i64, filters: Filters) -> Result<KeyWatch, WatchEnd> {
+    pub(crate) async fn watch(
+        &self,
+        key: Bytes,
+        range_end: Bytes,
+        start_revision: i64,
+        filters: Filters,
+    ) -> Result<KeyWatch, WatchEnd> {
         self.server().may_watch(&self.credentials, &key, &range_end).await.map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
         requests.create(WatchSpec { key, range_end, start_revision, filters, ..WatchSpec::default() }).await;
@@ -177,7 +183,7 @@ impl CallerClient {
 }
 
 /// A watcher with its own stream. It ends on drop.
-pub struct KeyWatch {
+pub(crate) struct KeyWatch {
     client: CallerClient,
     _requests: WatchRequests,
     responses: WatchResponses,
@@ -185,7 +191,7 @@ pub struct KeyWatch {
 
 /// Why a watcher ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WatchEnd {
+pub(crate) enum WatchEnd {
     /// The history was compacted. The caller has to read the keys again.
     Compacted,
     Refused,
@@ -198,7 +204,7 @@ impl KeyWatch {
     ///
     /// # Errors
     /// If the watcher has ended.
-    pub async fn next(&mut self) -> Result<(ResponseHeader, Vec<Event>), WatchEnd> {
+    pub(crate) async fn next(&mut self) -> Result<(ResponseHeader, Vec<Event>), WatchEnd> {
         loop {
             let delivery = poll_fn(|cx| self.responses.poll_next(cx)).await.map_err(|_| WatchEnd::Stopped)?;
             match delivery.notice {

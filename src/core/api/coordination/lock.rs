@@ -17,12 +17,12 @@ use super::{
 
 /// Serves `v3lockpb.Lock`.
 #[derive(Clone)]
-pub struct LockService {
+pub(crate) struct LockService {
     local: LocalClient,
 }
 
 impl LockService {
-    pub fn new(local: LocalClient) -> Self {
+    pub(crate) fn new(local: LocalClient) -> Self {
         Self { local }
     }
 }

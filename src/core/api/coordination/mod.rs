@@ -21,15 +21,15 @@
 //! - If the client disconnects while its key is being created, the key is deleted afterwards.
 //! - If the history is compacted during a wait, the wait continues. In etcd it ends.
 
-pub mod election;
+pub(crate) mod election;
 mod error;
 mod local_client;
-pub mod lock;
+pub(crate) mod lock;
 mod observe;
 mod queue;
 mod queue_entry;
 mod waiting_call;
 
-pub use self::local_client::LocalClient;
-pub use election::ElectionService;
-pub use lock::LockService;
+pub(crate) use self::local_client::LocalClient;
+pub(crate) use election::ElectionService;
+pub(crate) use lock::LockService;

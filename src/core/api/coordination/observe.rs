@@ -49,7 +49,7 @@ fn restart_or_end(end: WatchEnd) -> Result<(), End> {
 ///
 /// Sends nothing while there is no leader. A leader may be missing if its successor came before the
 /// next read.
-pub fn leaders(client: CallerClient, queue: Queue) -> impl Stream<Item = Result<LeaderResponse, Status>> + Send {
+pub(crate) fn leaders(client: CallerClient, queue: Queue) -> impl Stream<Item = Result<LeaderResponse, Status>> + Send {
     let (sender, stream) = mpsc::channel(LEADERS_AHEAD);
     tokio::spawn(async move {
         let end = tokio::select! {

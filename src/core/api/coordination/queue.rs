@@ -15,7 +15,7 @@ use super::{
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// The caller's key in a queue.
-pub struct Joined {
+pub(crate) struct Joined {
     /// From the response to the transaction that created or read the key.
     pub header: ResponseHeader,
     /// Revision at which the key was created. It determines the position in the queue.
@@ -30,7 +30,7 @@ pub struct Joined {
 ///
 /// # Errors
 /// Same as the store, for example if the lease does not exist. Then no key remains.
-pub async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes, with_lease: bool) -> Result<Joined, Status> {
+pub(crate) async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes, with_lease: bool) -> Result<Joined, Status> {
     // Callers without read permission may not join the queue.
     client.check_read(entry.queue.prefix(), entry.queue.end()).await?;
     let TxnResult { header, succeeded, mut found } = client.txn(entry.join(value)).await?;
@@ -51,7 +51,7 @@ pub async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes, with_
 ///
 /// # Errors
 /// Same as reads and watchers, and [`ApiError::Stopped`].
-pub async fn wait_for_predecessors(client: &CallerClient, queue: &Queue, revision: i64) -> Result<(), Status> {
+pub(crate) async fn wait_for_predecessors(client: &CallerClient, queue: &Queue, revision: i64) -> Result<(), Status> {
     loop {
         let predecessor = client.first_key(queue.predecessor(revision)).await?;
         let Some(kv) = predecessor.kv else { return Ok(()) };
@@ -84,14 +84,18 @@ async fn wait_for_deletion(client: &CallerClient, key: Bytes, revision: i64) -> 
 ///
 /// # Errors
 /// Same as reads.
-pub async fn still_queued(client: &CallerClient, entry: &QueueEntry, revision: i64) -> Result<Option<ResponseHeader>, Status> {
+pub(crate) async fn still_queued(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    revision: i64,
+) -> Result<Option<ResponseHeader>, Status> {
     let own = client.first_key(get(entry.key.clone())).await?;
     Ok(own.kv.filter(|kv| kv.create_revision == revision).map(|_| own.header))
 }
 
 /// Deletes the key created at `revision`. If the server granted the lease (`with_lease`), revokes
 /// the lease instead: the client does not know its id.
-pub async fn leave(client: &CallerClient, entry: &QueueEntry, revision: i64, with_lease: bool) {
+pub(crate) async fn leave(client: &CallerClient, entry: &QueueEntry, revision: i64, with_lease: bool) {
     let done = if with_lease {
         client.revoke(entry.lease).await
     } else {

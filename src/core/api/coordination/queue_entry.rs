@@ -13,33 +13,33 @@ use quorate_proto::etcdserverpb::{
 
 /// The range of keys in a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Queue {
+pub(crate) struct Queue {
     prefix: Bytes,
     /// The first key that does not begin with the prefix.
     end: Bytes,
 }
 
 impl Queue {
-    pub fn new(name: &[u8]) -> Self {
+    pub(crate) fn new(name: &[u8]) -> Self {
         // `0` is the character after `/`.
         Self { prefix: [name, b"/"].concat().into(), end: [name, b"0"].concat().into() }
     }
 
-    pub fn prefix(&self) -> &Bytes {
+    pub(crate) fn prefix(&self) -> &Bytes {
         &self.prefix
     }
 
-    pub fn end(&self) -> &Bytes {
+    pub(crate) fn end(&self) -> &Bytes {
         &self.end
     }
 
     /// Finds the holder: the key that was created first.
-    pub fn holder(&self) -> RangeRequest {
+    pub(crate) fn holder(&self) -> RangeRequest {
         self.first_by_creation(SortOrder::Ascend, 0)
     }
 
     /// Finds the newest key created before `revision`, which must be above 1.
-    pub fn predecessor(&self, revision: i64) -> RangeRequest {
+    pub(crate) fn predecessor(&self, revision: i64) -> RangeRequest {
         assert!(revision > 1, "a key is created at revision 2 at the earliest, as the first is that of the empty store");
         self.first_by_creation(SortOrder::Descend, revision - 1)
     }
@@ -59,14 +59,14 @@ impl Queue {
 
 /// A key in a queue, and its lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QueueEntry {
+pub(crate) struct QueueEntry {
     pub queue: Queue,
     pub key: Bytes,
     pub lease: i64,
 }
 
 impl QueueEntry {
-    pub fn new(name: &[u8], lease: i64) -> Self {
+    pub(crate) fn new(name: &[u8], lease: i64) -> Self {
         let queue = Queue::new(name);
         let key = [&queue.prefix, hex(lease).as_bytes()].concat().into();
         Self { queue, key, lease }
@@ -76,7 +76,7 @@ impl QueueEntry {
     ///
     /// Unlike etcd, the transaction does not read the holder. Every member would have to scan the
     /// whole queue while it applies the command, and long queues would delay all writes.
-    pub fn join(&self, value: Bytes) -> TxnRequest {
+    pub(crate) fn join(&self, value: Bytes) -> TxnRequest {
         TxnRequest {
             compare: vec![created_at(self.key.clone(), 0)],
             success: vec![op(put(self.key.clone(), value, self.lease))],
@@ -86,17 +86,17 @@ impl QueueEntry {
 }
 
 /// Reads one key.
-pub fn get(key: Bytes) -> RangeRequest {
+pub(crate) fn get(key: Bytes) -> RangeRequest {
     RangeRequest { key, ..RangeRequest::default() }
 }
 
 /// Changes the value of the key that was created at `revision`.
-pub fn proclaim(key: Bytes, revision: i64, value: Bytes, lease: i64) -> TxnRequest {
+pub(crate) fn proclaim(key: Bytes, revision: i64, value: Bytes, lease: i64) -> TxnRequest {
     guarded(key.clone(), revision, put(key, value, lease))
 }
 
 /// Deletes the key that was created at `revision`.
-pub fn resign(key: Bytes, revision: i64) -> TxnRequest {
+pub(crate) fn resign(key: Bytes, revision: i64) -> TxnRequest {
     guarded(key.clone(), revision, Request::RequestDeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }))
 }
 

@@ -4,11 +4,11 @@ use tokio::sync::oneshot;
 use tonic::Status;
 
 /// Sends the response of a call, and detects that the client has disconnected.
-pub struct Responder<T>(oneshot::Sender<Result<T, Status>>);
+pub(crate) struct Responder<T>(oneshot::Sender<Result<T, Status>>);
 
 impl<T> Responder<T> {
     /// Runs `work`. Returns `None` if the client disconnects first. May be called again.
-    pub async fn unless_disconnected<W>(&mut self, work: impl Future<Output = W>) -> Option<W> {
+    pub(crate) async fn unless_disconnected<W>(&mut self, work: impl Future<Output = W>) -> Option<W> {
         tokio::select! {
             biased;
             () = self.0.closed() => None,
@@ -17,7 +17,7 @@ impl<T> Responder<T> {
     }
 
     /// Sends the response. Returns `false` if the client has disconnected.
-    pub fn send(self, answer: Result<T, Status>) -> bool {
+    pub(crate) fn send(self, answer: Result<T, Status>) -> bool {
         self.0.send(answer).is_ok()
     }
 }
@@ -26,7 +26,7 @@ impl<T> Responder<T> {
 ///
 /// # Errors
 /// Those of the call, and an internal error if it panics.
-pub async fn spawn_call<T, Fut>(work: impl FnOnce(Responder<T>) -> Fut) -> Result<T, Status>
+pub(crate) async fn spawn_call<T, Fut>(work: impl FnOnce(Responder<T>) -> Fut) -> Result<T, Status>
 where
     Fut: Future<Output = ()> + Send + 'static,
 {

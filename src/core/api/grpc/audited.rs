@@ -27,7 +27,7 @@ use quorate_state::{
 ///
 /// # Errors
 /// Those of `check`. [`Unavailable`] if the command has no verdict; it may still be applied.
-pub async fn propose<Q>(
+pub(crate) async fn propose<Q>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     request: Q,
@@ -87,7 +87,7 @@ fn unknown_outcome(unavailable: Unavailable) -> Cow<'static, str> {
 ///
 /// # Errors
 /// Those of `check` and `work`.
-pub async fn run<T: Send + 'static>(
+pub(crate) async fn run<T: Send + 'static>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     change: impl Fn() -> Change,
@@ -115,7 +115,7 @@ pub async fn run<T: Send + 'static>(
 ///
 /// # Errors
 /// That of `check`.
-pub async fn check<T>(
+pub(crate) async fn check<T>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     change: impl FnOnce() -> Change,

@@ -6,7 +6,9 @@ use tonic::Status;
 ///
 /// # Errors
 /// Those of the work, and an internal error if it panics.
-pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Status> + Send + 'static) -> Result<T, Status> {
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Status> + Send + 'static,
+) -> Result<T, Status> {
     if tokio::runtime::Handle::try_current().is_err() {
         return work();
     }

@@ -68,7 +68,7 @@ impl RequestCredentials {
     }
 
     /// Returns credentials that identify `author` without a further check.
-    pub fn verified_as(self, author: Author) -> Self {
+    pub(crate) fn verified_as(self, author: Author) -> Self {
         Self { verified: Some(Arc::new(author)), ..self }
     }
 
@@ -89,7 +89,7 @@ impl RequestCredentials {
     }
 
     /// A caller without a user name. Has the client's address if there is an audit log.
-    pub fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
+    pub(crate) fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
         let address = server.auth().audit().and(self.connection.as_ref()).map(|connection| Arc::clone(&connection.address));
         Caller { author: Author::default(), address }
     }
@@ -110,7 +110,7 @@ impl RequestCredentials {
     }
 
     /// The bytes of responses that the client has not read on this connection.
-    pub fn unread_bytes(&self) -> usize {
+    pub(crate) fn unread_bytes(&self) -> usize {
         self.usage().map_or(0, |usage| usage.unread_bytes())
     }
 
@@ -145,7 +145,7 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// Same as [`Self::authorize`].
-    pub async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
+    pub(crate) async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_authenticated).await
     }
 
@@ -153,7 +153,7 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// Same as [`Self::authorize`].
-    pub async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
+    pub(crate) async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_root).await
     }
 }
@@ -162,7 +162,7 @@ impl RequestCredentials {
 ///
 /// # Errors
 /// [`ApiError::AuthOldRevision`].
-pub fn check_auth_unchanged(server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
+pub(crate) fn check_auth_unchanged(server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
     let author = &caller.author;
     if author.revision != 0 && author.revision != server.state().auth.revision() {
         return Err(ApiError::AuthOldRevision.into());

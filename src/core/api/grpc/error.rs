@@ -377,7 +377,7 @@ impl From<Unavailable> for ApiError {
 }
 
 /// Reports a failed read of the backend. If the data is damaged, this member stops.
-pub fn read_fault(server: &ServerHandle, error: BackendError) -> Status {
+pub(crate) fn read_fault(server: &ServerHandle, error: BackendError) -> Status {
     tracing::error!(%error, "read failed");
     let status = Status::data_loss(format!("quorate: {error}"));
     if error.is_damage() {
@@ -387,7 +387,7 @@ pub fn read_fault(server: &ServerHandle, error: BackendError) -> Status {
 }
 
 /// The error for a reply that does not belong to the command. This would be a bug in this program.
-pub fn unexpected_reply(reply: &Reply) -> Status {
+pub(crate) fn unexpected_reply(reply: &Reply) -> Status {
     Status::internal(format!("quorate: unexpected reply {reply:?}"))
 }
 

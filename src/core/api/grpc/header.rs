@@ -19,7 +19,7 @@ pub trait HeaderFacts: Send + Sync + 'static {
 }
 
 /// Reports whether this member has a leader.
-pub trait LeaderWatch: Send + Sync + 'static {
+pub(crate) trait LeaderWatch: Send + Sync + 'static {
     fn has_leader(&self) -> bool;
 }
 
@@ -43,7 +43,7 @@ pub fn at(server: &ServerHandle, revision: i64) -> Option<ResponseHeader> {
 }
 
 /// The header for responses about members, which have no revision.
-pub fn without_revision(server: &ServerHandle) -> ResponseHeader {
+pub(crate) fn without_revision(server: &ServerHandle) -> ResponseHeader {
     let MemberFacts { cluster_id, member_id, raft_term } = server.header();
     ResponseHeader { cluster_id, member_id, revision: 0, raft_term }
 }

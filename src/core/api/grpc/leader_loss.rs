@@ -28,18 +28,18 @@ use crate::clock;
 const LEADERLESS_POLLS_MAX: u32 = 3;
 
 /// Whether the client requires the member to have a leader.
-pub fn requires_leader(headers: &HeaderMap) -> bool {
+pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
     headers.get("hasleader").is_some_and(|value| value == "true")
 }
 
 /// Notifies streams of the loss of the leader. Clones receive the same notifications.
 #[derive(Clone)]
-pub struct LeaderLoss(watch::Receiver<u64>);
+pub(crate) struct LeaderLoss(watch::Receiver<u64>);
 
 impl LeaderLoss {
     /// Starts a task that checks for a leader once per election timeout. It ends when all clones
     /// are dropped.
-    pub fn watch(leader: Arc<dyn LeaderWatch>, election_timeout: Duration) -> Self {
+    pub(crate) fn watch(leader: Arc<dyn LeaderWatch>, election_timeout: Duration) -> Self {
         let (losses, seen) = watch::channel(0);
         tokio::spawn(async move {
             let mut polls = interval_at((clock::now() + election_timeout).into(), election_timeout);
@@ -57,7 +57,7 @@ impl LeaderLoss {
     }
 
     /// Returns the response. If it is a stream, it will end with an error when the leader is lost.
-    pub fn end_on_loss(&self, response: Response<GrpcBody>) -> Response<GrpcBody> {
+    pub(crate) fn end_on_loss(&self, response: Response<GrpcBody>) -> Response<GrpcBody> {
         response.map(|body| match body {
             GrpcBody::Tonic(inner) => GrpcBody::Tonic(self.end_body_on_loss(inner)),
             body @ GrpcBody::Unary(_) => body,

@@ -10,7 +10,7 @@ use crate::server::{ServerHandle, Stage};
 ///
 /// # Errors
 /// Same as [`check_metadata`].
-pub fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(RequestCredentials, Q), Status> {
+pub(crate) fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(RequestCredentials, Q), Status> {
     Stage::Check.begin();
     check_metadata(server, request.metadata().as_ref())?;
     let credentials = RequestCredentials::of(server, request.metadata().as_ref(), request.extensions());
@@ -21,7 +21,7 @@ pub fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(
 ///
 /// # Errors
 /// [`ApiError::NoLeader`], [`ApiError::InvalidClientApiVersion`].
-pub fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Result<(), ApiError> {
+pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Result<(), ApiError> {
     if let Some(version) = headers.get("client-api-version")
         && std::str::from_utf8(version.as_bytes()).is_err()
     {

@@ -8,14 +8,14 @@
 //! - For the response: [`header`] fills in its header, and [`error`] maps errors to etcd's codes and
 //!   texts. [`unary`] and [`raw_codec`] send stored records without decoding them.
 
-pub mod audited;
-pub mod blocking;
-pub mod credentials;
-pub mod error;
-pub mod header;
-pub mod leader_loss;
-pub mod metadata;
-pub mod raw_codec;
-pub mod router;
-pub mod space_quota;
-pub mod unary;
+pub(crate) mod audited;
+pub(crate) mod blocking;
+pub(crate) mod credentials;
+pub(crate) mod error;
+pub(crate) mod header;
+pub(crate) mod leader_loss;
+pub(crate) mod metadata;
+pub(crate) mod raw_codec;
+pub(crate) mod router;
+pub(crate) mod space_quota;
+pub(crate) mod unary;

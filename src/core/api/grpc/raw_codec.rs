@@ -40,7 +40,7 @@ impl RawMessage for Vec<Bytes> {
 }
 
 /// Sends encoded messages of type `E`, and decodes messages of type `D` with prost.
-pub struct RawCodec<E, D>(PhantomData<(E, D)>);
+pub(crate) struct RawCodec<E, D>(PhantomData<(E, D)>);
 
 impl<E, D> Default for RawCodec<E, D> {
     fn default() -> Self {
@@ -64,7 +64,7 @@ impl<E: RawMessage, D: Message + Default + Send + 'static> Codec for RawCodec<E,
 }
 
 /// Encoder of [`RawCodec`].
-pub struct RawEncoder<E>(PhantomData<E>);
+pub(crate) struct RawEncoder<E>(PhantomData<E>);
 
 impl<E: RawMessage> Encoder for RawEncoder<E> {
     type Item = E;
@@ -82,7 +82,7 @@ impl<E: RawMessage> Encoder for RawEncoder<E> {
 }
 
 /// Decoder of [`RawCodec`].
-pub struct ProstDecoder<D>(PhantomData<D>);
+pub(crate) struct ProstDecoder<D>(PhantomData<D>);
 
 impl<D: Message + Default> Decoder for ProstDecoder<D> {
     type Item = D;

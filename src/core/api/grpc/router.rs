@@ -49,7 +49,7 @@ use crate::{
 
 /// All services of the client port.
 #[derive(Clone)]
-pub struct GrpcRouter {
+pub(crate) struct GrpcRouter {
     pub server: ServerHandle,
     pub kv: KvService,
     pub watch: WatchService,

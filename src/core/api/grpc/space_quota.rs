@@ -14,16 +14,16 @@ use quorate_state::{alarm::AlarmKind, apply::Command};
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
 /// Cost of a lease. Source: etcd.
-pub const LEASE_COST_BYTES: usize = 64;
+pub(crate) const LEASE_COST_BYTES: usize = 64;
 /// Cost of a put besides its key and value. Source: etcd.
-pub const PUT_COST_BYTES: usize = 256;
+pub(crate) const PUT_COST_BYTES: usize = 256;
 
 /// Checks that the quota has space for `cost` bytes. If not, raises the NOSPACE alarm for this
 /// member.
 ///
 /// # Errors
 /// [`ApiError::NoSpace`].
-pub async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
+pub(crate) async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
     if server.space_for(cost, 0) == Space::Enough {
         return Ok(());
     }
@@ -59,13 +59,13 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
 }
 
 /// Cost of a put.
-pub fn put_cost(request: &PutRequest) -> usize {
+pub(crate) fn put_cost(request: &PutRequest) -> usize {
     PUT_COST_BYTES + request.key.len() + request.value.len()
 }
 
 /// Cost of a transaction: that of its larger branch. Source: etcd 3.7, including nested
 /// transactions.
-pub fn txn_cost(request: &TxnRequest) -> usize {
+pub(crate) fn txn_cost(request: &TxnRequest) -> usize {
     let cost = |ops: &[RequestOp]| {
         ops.iter()
             .map(|op| match &op.request {

@@ -28,10 +28,10 @@ use crate::{
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
 /// The `inline_max` for flat messages. Even large ones are decoded quickly.
-pub const ANY_SIZE: usize = usize::MAX;
+pub(crate) const ANY_SIZE: usize = usize::MAX;
 /// The `inline_max` for messages that may contain any number of others. An empty operation takes 2
 /// bytes encoded and 140 bytes decoded.
-pub const NESTED_BYTES_MAX: usize = 256 * 1024;
+pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
 /// Large messages that may wait to be decoded.
 const DECODES_WAITING_MAX: usize = 256;
 
@@ -42,7 +42,7 @@ const DECODES_WAITING_MAX: usize = 256;
 /// # Errors
 /// Same as gRPC for Go, if the message is larger than `bytes_max`, incomplete, compressed or
 /// malformed.
-pub async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
+pub(crate) async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
 where
     B: Body<Data = Bytes, Error: Into<StdError>>,
     Q: Message + Default + 'static,
@@ -59,7 +59,9 @@ where
 ///
 /// # Errors
 /// Those of `decode`, and "too many requests" above [`DECODES_WAITING_MAX`].
-pub async fn decode_aside<T: Send + 'static>(decode: impl FnOnce() -> Result<T, Status> + Send + 'static) -> Result<T, Status> {
+pub(crate) async fn decode_aside<T: Send + 'static>(
+    decode: impl FnOnce() -> Result<T, Status> + Send + 'static,
+) -> Result<T, Status> {
     static LARGE_DECODE: Semaphore = Semaphore::const_new(1);
     static WAITING: Semaphore = Semaphore::const_new(DECODES_WAITING_MAX);
     let _place = WAITING.try_acquire().map_err(|_| Unavailable::TooManyRequests)?;
@@ -125,7 +127,7 @@ fn check_length(head: &[u8], bytes_max: usize) -> Result<(), Status> {
 }
 
 /// Builds the HTTP response of a call.
-pub fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
+pub(crate) fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
     let mut response = Response::new(UnaryBody::default());
     response.headers_mut().insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     match answer.and_then(UnaryResponse::into_body) {
@@ -143,7 +145,7 @@ pub fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBod
 }
 
 /// A response that can be encoded into a [`UnaryBody`].
-pub trait UnaryResponse: Sized {
+pub(crate) trait UnaryResponse: Sized {
     /// Encodes the response.
     ///
     /// # Errors
@@ -152,7 +154,7 @@ pub trait UnaryResponse: Sized {
 }
 
 /// A response with the memory that is reserved for it until the client has read it.
-pub struct Reserved<A>(pub A, pub Reservation);
+pub(crate) struct Reserved<A>(pub A, pub Reservation);
 
 impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
     fn into_body(self) -> Result<UnaryBody, Status> {
@@ -167,7 +169,7 @@ impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
 ///
 /// # Errors
 /// See [`UnaryResponse::into_body`].
-pub fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
+pub(crate) fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
     let length = message.encoded_len();
     let mut data = BytesMut::with_capacity(PREFIX_BYTES + length);
     data.put_slice(&prefix(length)?);
@@ -179,7 +181,7 @@ pub fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
 ///
 /// # Errors
 /// See [`UnaryResponse::into_body`].
-pub fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
+pub(crate) fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
     let prefix = prefix(pieces.iter().map(Bytes::len).sum())?;
     let [a, b, c] = pieces;
     Ok(UnaryBody::new([Bytes::copy_from_slice(&prefix), a, b, c]))
@@ -189,7 +191,7 @@ pub fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
 ///
 /// # Errors
 /// See [`UnaryResponse::into_body`].
-pub fn body_in_parts([before, _, behind]: [Bytes; 3], parts: RangeParts) -> Result<UnaryBody, Status> {
+pub(crate) fn body_in_parts([before, _, behind]: [Bytes; 3], parts: RangeParts) -> Result<UnaryBody, Status> {
     let prefix = prefix(before.len() + parts.bytes() + behind.len())?;
     let body = UnaryBody::new([Bytes::copy_from_slice(&prefix), before, Bytes::new(), behind]);
     Ok(UnaryBody { parts: Some(Box::new(parts)), ..body })
@@ -210,7 +212,7 @@ const LAST_PIECE: usize = 3;
 
 /// One message in up to four pieces, and the trailers of success. Empty if the call failed.
 #[derive(Default)]
-pub struct UnaryBody {
+pub(crate) struct UnaryBody {
     data: [Bytes; 4],
     /// Index of the piece to send next.
     next: usize,
@@ -267,7 +269,7 @@ impl Body for UnaryBody {
 }
 
 /// The body of a response, from the fast path or from tonic.
-pub enum GrpcBody {
+pub(crate) enum GrpcBody {
     Unary(UnaryBody),
     Tonic(tonic::body::Body),
 }
@@ -299,7 +301,7 @@ impl Body for GrpcBody {
 }
 
 /// The response of a service, as a future.
-pub type HttpFuture = Pin<Box<dyn Future<Output = Result<Response<GrpcBody>, Infallible>> + Send>>;
+pub(crate) type HttpFuture = Pin<Box<dyn Future<Output = Result<Response<GrpcBody>, Infallible>> + Send>>;
 
 #[cfg(test)]
 mod tests {

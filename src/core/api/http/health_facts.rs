@@ -21,7 +21,7 @@ use quorate_state::{
 const COUNT_KEYS_WITHIN: Duration = Duration::from_millis(500);
 
 /// Health and metrics of the running server.
-pub struct ServerHealth {
+pub(crate) struct ServerHealth {
     server: ServerHandle,
     watch: WatchHandle,
     /// Whether the client port is open.
@@ -31,7 +31,7 @@ pub struct ServerHealth {
 }
 
 impl ServerHealth {
-    pub fn new(server: ServerHandle, watch: WatchHandle, serves_clients: tokio::sync::watch::Receiver<bool>) -> Self {
+    pub(crate) fn new(server: ServerHandle, watch: WatchHandle, serves_clients: tokio::sync::watch::Receiver<bool>) -> Self {
         Self { server, watch, serves_clients, counting: Arc::default() }
     }
 

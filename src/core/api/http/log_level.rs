@@ -26,11 +26,11 @@ const BODY_BYTES_MAX: usize = 1024;
 const BODY_WITHIN: Duration = Duration::from_secs(10);
 
 /// Changes the level of the process's log.
-pub type SetLogLevel = Arc<dyn Fn(LogLevel) + Send + Sync>;
+pub(crate) type SetLogLevel = Arc<dyn Fn(LogLevel) + Send + Sync>;
 
 /// Serves [`Self::PATH`].
 #[derive(Clone)]
-pub struct LogLevelService {
+pub(crate) struct LogLevelService {
     pub server: ServerHandle,
     pub set_level: SetLogLevel,
 }
@@ -42,9 +42,9 @@ struct LevelChange {
 }
 
 impl LogLevelService {
-    pub const PATH: &str = "/config/local/log";
+    pub(crate) const PATH: &str = "/config/local/log";
 
-    pub async fn answer(self, request: Request<impl OutgoingBody>) -> Response<Body> {
+    pub(crate) async fn answer(self, request: Request<impl OutgoingBody>) -> Response<Body> {
         let (head, body) = request.into_parts();
         if head.method != Method::PUT {
             let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");

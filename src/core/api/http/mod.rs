@@ -4,6 +4,6 @@
 //! - [`health_facts`] provides the data for the health checks and metrics.
 //! - [`log_level`] changes the log level of a running member.
 
-pub mod health_facts;
-pub mod log_level;
-pub mod router;
+pub(crate) mod health_facts;
+pub(crate) mod log_level;
+pub(crate) mod router;

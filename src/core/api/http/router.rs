@@ -27,7 +27,7 @@ use crate::{
 
 /// All HTTP services of a port.
 #[derive(Clone)]
-pub struct HttpRouter {
+pub(crate) struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
     pub gateway: Option<JsonGateway>,

@@ -26,7 +26,7 @@ impl<'s> From<&'s Status> for ErrorBody<'s> {
 }
 
 /// The response to a unary call that failed.
-pub fn unary_error(status: &Status) -> Response<Body> {
+pub(crate) fn unary_error(status: &Status) -> Response<Body> {
     let mut response = complete(http_status(status.code()), JSON, to_json(&ErrorBody::from(status)));
     if status.code() == Code::Unauthenticated
         && let Ok(text) = HeaderValue::from_str(status.message())
@@ -37,12 +37,12 @@ pub fn unary_error(status: &Status) -> Response<Body> {
 }
 
 /// The response to a stream that failed before its first message.
-pub fn stream_error(status: &Status) -> Response<Body> {
+pub(crate) fn stream_error(status: &Status) -> Response<Body> {
     complete(http_status(status.code()), JSON, stream_error_line(status))
 }
 
 /// The last line of a stream that failed.
-pub fn stream_error_line(status: &Status) -> Vec<u8> {
+pub(crate) fn stream_error_line(status: &Status) -> Vec<u8> {
     let mut line = to_json(&StreamError { error: status.into() });
     line.push(b'\n');
     line

@@ -37,10 +37,10 @@ use crate::{
 };
 
 /// Larger responses are converted in pieces of about this size.
-pub const PIECE_BYTES: usize = 64 * 1024;
+pub(crate) const PIECE_BYTES: usize = 64 * 1024;
 
 /// The JSON of an encoded message.
-pub struct LargeResponse<B> {
+pub(crate) struct LargeResponse<B> {
     /// The response, then the messages in it that are being converted. Empty at the end.
     levels: Vec<Level>,
     /// The rest of the response.
@@ -132,7 +132,7 @@ impl Level {
 
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
-    pub fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<ConnectionUsage>>) -> Self {
+    pub(crate) fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<ConnectionUsage>>) -> Self {
         let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
         Self { levels: vec![Level::new(kind, first)], rest, usage, unread, must_yield: false }
     }

@@ -15,7 +15,7 @@ use tonic::Status;
 use crate::listener::grpc_timeout::parse_timeout;
 
 /// The metadata for a call.
-pub fn of(headers: &HeaderMap) -> HeaderMap {
+pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {
         if name == AUTHORIZATION || name == "traceparent" || name == "tracestate" {
@@ -33,7 +33,7 @@ pub fn of(headers: &HeaderMap) -> HeaderMap {
 ///
 /// # Errors
 /// The header is malformed.
-pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
+pub(crate) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
     let text = String::from_utf8_lossy(value.as_bytes());
     match parse_timeout(&text) {
@@ -43,7 +43,7 @@ pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
 }
 
 /// The error for a call that took longer than its limit.
-pub fn deadline_exceeded() -> Status {
+pub(crate) fn deadline_exceeded() -> Status {
     Status::deadline_exceeded("context deadline exceeded")
 }
 

@@ -71,7 +71,7 @@ const GRPC_CONTENT_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-con
 
 /// Serves the client API as JSON.
 #[derive(Clone)]
-pub struct JsonGateway {
+pub(crate) struct JsonGateway {
     inner: Arc<Inner>,
 }
 
@@ -84,18 +84,18 @@ struct Inner {
 }
 
 impl JsonGateway {
-    pub fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
+    pub(crate) fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
         let request_bytes_max = grpc.server.limits().request_bytes_max + limits::GRPC_OVERHEAD_BYTES;
         let json_bytes_max = JSON_EXPANSION_MAX * request_bytes_max;
         Self { inner: Arc::new(Inner { grpc: Mutex::new(grpc), metrics, limits, json_bytes_max }) }
     }
 
     /// Whether the gateway answers requests for this path, at least with an error.
-    pub fn serves(path: &str) -> bool {
+    pub(crate) fn serves(path: &str) -> bool {
         path == openapi::PATH || routes::strip_version(path).is_some()
     }
 
-    pub async fn answer<B>(self, request: Request<B>) -> Response<Body>
+    pub(crate) async fn answer<B>(self, request: Request<B>) -> Response<Body>
     where
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
     {

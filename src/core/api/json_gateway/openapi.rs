@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use super::routes;
 use crate::{limits, message_json::Method};
 
-pub const PATH: &str = "/openapi.json";
+pub(crate) const PATH: &str = "/openapi.json";
 
 const ABOUT: &str = "The client API as JSON. Bytes are base64, and 64-bit integers are strings. \
                      Fields with their default value are left out.";
 const STREAM: &str = "A line for each response, and for an error at the end.";
 
 /// Returns the document.
-pub fn document() -> &'static str {
+pub(crate) fn document() -> &'static str {
     static DOCUMENT: LazyLock<String> = LazyLock::new(|| format!("{:#}\n", build()));
     &DOCUMENT
 }

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-pub const PREFIX_BYTES: usize = 5;
+pub(crate) const PREFIX_BYTES: usize = 5;
 
 /// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of its
 /// JSON. The largest transaction has fewer values.
@@ -31,7 +31,7 @@ const VALUES_MAX: usize = 500_000;
 ///
 /// # Errors
 /// The JSON is malformed, or a value does not fit its field.
-pub fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::Error> {
+pub(crate) fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::Error> {
     let mut message = vec![0; PREFIX_BYTES];
     request.read(json, &mut message)?;
     let length = u32::try_from(message.len() - PREFIX_BYTES).expect("requests are limited to a few megabytes");
@@ -40,7 +40,7 @@ pub fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::E
 }
 
 /// The error for a malformed body. For JSON, its text has the position.
-pub fn malformed(error: impl Display) -> Status {
+pub(crate) fn malformed(error: impl Display) -> Status {
     Status::invalid_argument(format!("malformed request: {error}"))
 }
 
@@ -48,7 +48,7 @@ pub fn malformed(error: impl Display) -> Status {
 ///
 /// A message that does not arrive completely is cancelled after a time, and when all such messages
 /// take too much memory (see [`UnfinishedRequests`]).
-pub struct JsonMessages<B> {
+pub(crate) struct JsonMessages<B> {
     body: B,
     has_ended: bool,
     /// What has arrived of the next object.
@@ -62,7 +62,7 @@ pub struct JsonMessages<B> {
 }
 
 impl<B> JsonMessages<B> {
-    pub fn new(body: B, is_stream: bool, bytes_max: usize, unfinished: Arc<UnfinishedRequests>) -> Self {
+    pub(crate) fn new(body: B, is_stream: bool, bytes_max: usize, unfinished: Arc<UnfinishedRequests>) -> Self {
         let (buffer, scanner) = Default::default();
         Self { body, has_ended: false, buffer, scanner, bytes_max, is_stream, unfinished, waiting: None }
     }
@@ -93,7 +93,7 @@ impl<B> JsonMessages<B> {
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
     /// Waits for the end of the body, or for more than blanks. The caller holds `held_bytes` meanwhile.
-    pub async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
+    pub(crate) async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
         poll_fn(|cx| {
             while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
                 if !matches!(frame, Some(Ok(frame)) if frame.data_ref().is_some_and(|data| data.trim_ascii().is_empty())) {
@@ -106,7 +106,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
     }
 
     /// Returns the next object. If the body ends within one, returns what there is of it.
-    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         loop {
             if let Some(object) = self.take_object().transpose() {
                 self.waiting = None;

@@ -14,7 +14,7 @@ use tonic::{Code, Status};
 use super::{requests::PREFIX_BYTES, undecodable};
 
 /// The response of a unary call, of which the beginning has arrived.
-pub struct UnaryResponse<B> {
+pub(crate) struct UnaryResponse<B> {
     /// Length of the message.
     pub bytes: usize,
     /// The beginning of the message.
@@ -27,7 +27,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
     ///
     /// # Errors
     /// The call failed.
-    pub async fn begin(response: Response<B>) -> Result<Self, Status> {
+    pub(crate) async fn begin(response: Response<B>) -> Result<Self, Status> {
         if let Some(status) = error_in(response.headers()) {
             return Err(status);
         }
@@ -44,7 +44,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
     ///
     /// # Errors
     /// The call failed.
-    pub async fn read(mut self) -> Result<Bytes, Status> {
+    pub(crate) async fn read(mut self) -> Result<Bytes, Status> {
         // Reads to the end, since the status comes after the message.
         while let Some(data) = poll_fn(|cx| poll_data(&mut self.rest, cx)).await.transpose()? {
             self.first = join(self.first, data);
@@ -54,12 +54,12 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
 }
 
 /// Appends data. Copies nothing if there was none before.
-pub fn join(before: Bytes, data: Bytes) -> Bytes {
+pub(crate) fn join(before: Bytes, data: Bytes) -> Bytes {
     if before.is_empty() { data } else { [before, data].concat().into() }
 }
 
 /// Returns the next data of a response. The last result is an error if the call failed.
-pub fn poll_data<B>(body: &mut B, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>>
+pub(crate) fn poll_data<B>(body: &mut B, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>>
 where
     B: Body<Data = Bytes, Error = Status> + Unpin,
 {
@@ -78,7 +78,7 @@ where
 }
 
 /// The messages in the body of a gRPC response. The last one is an error if the call failed.
-pub struct GrpcMessages<B> {
+pub(crate) struct GrpcMessages<B> {
     body: B,
     /// Set if the call failed at once.
     failed: Option<Status>,
@@ -86,12 +86,12 @@ pub struct GrpcMessages<B> {
 }
 
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
-    pub fn new(response: Response<B>) -> Self {
+    pub(crate) fn new(response: Response<B>) -> Self {
         let failed = error_in(response.headers());
         Self { body: response.into_body(), failed, buffer: BytesMut::new() }
     }
 
-    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         if let Some(status) = self.failed.take() {
             return Poll::Ready(Some(Err(status)));
         }

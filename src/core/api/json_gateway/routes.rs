@@ -7,7 +7,7 @@ use http::Uri;
 use crate::message_json::Method;
 
 /// A path, without `/v3/`, and its method.
-pub const PATHS: &[(&str, &str, &str)] = &[
+pub(crate) const PATHS: &[(&str, &str, &str)] = &[
     ("kv/range", "etcdserverpb.KV", "Range"),
     ("kv/put", "etcdserverpb.KV", "Put"),
     ("kv/deleterange", "etcdserverpb.KV", "DeleteRange"),
@@ -62,14 +62,14 @@ pub const PATHS: &[(&str, &str, &str)] = &[
 ];
 
 /// A method of the client API, and its path in gRPC.
-pub struct Route {
+pub(crate) struct Route {
     pub method: Method,
     pub grpc: Uri,
 }
 
 impl Route {
     /// Finds the route of a path such as `/v3/kv/put`.
-    pub fn find(path: &str) -> Option<&'static Self> {
+    pub(crate) fn find(path: &str) -> Option<&'static Self> {
         static ROUTES: LazyLock<HashMap<&str, Route>> = LazyLock::new(|| {
             let route = |service: &str, method: &str| Route {
                 method: Method::named(service, method),
@@ -82,7 +82,7 @@ impl Route {
 }
 
 /// Removes the version from the beginning of a path. `None` if the path is not for the gateway.
-pub fn strip_version(path: &str) -> Option<&str> {
+pub(crate) fn strip_version(path: &str) -> Option<&str> {
     path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"))
 }
 

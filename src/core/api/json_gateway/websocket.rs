@@ -73,7 +73,7 @@ const FRAME_HEADER_BYTES: usize = 6;
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
 /// Whether a request asks for a WebSocket.
-pub fn is_requested(headers: &HeaderMap) -> bool {
+pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
     headers.get(UPGRADE).is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 

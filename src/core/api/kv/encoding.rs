@@ -48,7 +48,7 @@ impl RangeResponse {
     }
 
     /// Returns the encoded message in three pieces, without copying the records.
-    pub fn into_pieces(self) -> [Bytes; 3] {
+    pub(crate) fn into_pieces(self) -> [Bytes; 3] {
         let (before, behind) = (self.fields_before_kvs().encode_to_vec(), self.fields_after_kvs().encode_to_vec());
         [before.into(), self.kvs.into_frames().into(), behind.into()]
     }
@@ -76,7 +76,7 @@ impl Message for RangeResponse {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub struct RangeStreamResponse {
+pub(crate) struct RangeStreamResponse {
     #[prost(message, optional, tag = "1")]
     pub range_response: Option<RangeResponse>,
 }

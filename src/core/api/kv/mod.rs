@@ -3,12 +3,12 @@
 //! It is written by hand, not generated, because its responses contain stored records as they are
 //! (see [`self::encoding`]).
 
-pub mod duplicate_keys;
-pub mod encoding;
-pub mod range;
-pub mod range_parts;
-pub mod range_stream;
-pub mod validate;
+pub(crate) mod duplicate_keys;
+pub(crate) mod encoding;
+pub(crate) mod range;
+pub(crate) mod range_parts;
+pub(crate) mod range_stream;
+pub(crate) mod validate;
 
 use std::{
     convert::Infallible,
@@ -66,12 +66,12 @@ const _: () = assert!(limits::TXN_RESPONSE_BYTES_MAX == 64 * 1024 * 1024, "the t
 
 /// Serves `etcdserverpb.KV`.
 #[derive(Clone)]
-pub struct KvService {
+pub(crate) struct KvService {
     server: ServerHandle,
 }
 
 impl KvService {
-    pub fn new(server: ServerHandle) -> Self {
+    pub(crate) fn new(server: ServerHandle) -> Self {
         Self { server }
     }
 }

@@ -37,7 +37,7 @@ const READ_ATTEMPTS: usize = 5;
 const SEPARATE_FRAME_BYTES: usize = 64 * 1024;
 
 /// The response to a client.
-pub struct RangeAnswer {
+pub(crate) struct RangeAnswer {
     response: RangeResponse,
     reservation: Reservation,
     /// The records that are sent in parts, if the response does not have them.

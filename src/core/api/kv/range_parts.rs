@@ -32,7 +32,7 @@ const FAST: Duration = Duration::from_millis(100);
 const PINNED_MAX: Duration = Duration::from_secs(60);
 
 /// The records of a response, while they are being sent.
-pub struct RangeParts {
+pub(crate) struct RangeParts {
     /// Bytes that have not been received from `parts`.
     bytes_left: usize,
     parts: mpsc::Receiver<Part>,
@@ -43,19 +43,19 @@ type Part = (Result<Bytes, Status>, Option<UnreadCharge>);
 
 impl RangeParts {
     /// Starts to read records that take `bytes` in the response, for a client that uses `usage`.
-    pub fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
+    pub(crate) fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
         let (sender, parts) = mpsc::channel(1);
         tokio::spawn(send_parts(server, usage.cloned(), records, bytes, sender));
         Self { bytes_left: bytes, parts }
     }
 
     /// The size of all records in the response.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes_left
     }
 
     /// Returns the next part, or `None` at the end.
-    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         if self.bytes_left == 0 {
             return Poll::Ready(None);
         }

@@ -47,7 +47,7 @@ const FIRST_CHUNK_KEYS: usize = 10;
 const CHUNKS_AHEAD: usize = 2;
 
 /// The method `RangeStream`, for tonic.
-pub struct Method(pub ServerHandle);
+pub(crate) struct Method(pub ServerHandle);
 
 type Chunks = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
 

@@ -14,7 +14,7 @@ use crate::api::grpc::error::ApiError;
 
 type Verdict = Result<(), ApiError>;
 
-pub fn range(request: &RangeRequest) -> Verdict {
+pub(crate) fn range(request: &RangeRequest) -> Verdict {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
     }
@@ -26,7 +26,7 @@ pub fn range(request: &RangeRequest) -> Verdict {
 
 /// A streamed range must be in key order and without filters. The sort target is ignored if there
 /// is no sort order.
-pub fn range_stream(request: &RangeRequest) -> Verdict {
+pub(crate) fn range_stream(request: &RangeRequest) -> Verdict {
     range(request)?;
     match (request.sort_order(), request.sort_target()) {
         (SortOrder::None, _) | (SortOrder::Ascend, SortTarget::Key) => {}
@@ -39,7 +39,7 @@ pub fn range_stream(request: &RangeRequest) -> Verdict {
     Ok(())
 }
 
-pub fn put(request: &PutRequest) -> Verdict {
+pub(crate) fn put(request: &PutRequest) -> Verdict {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
     }
@@ -52,13 +52,13 @@ pub fn put(request: &PutRequest) -> Verdict {
     Ok(())
 }
 
-pub fn delete_range(request: &DeleteRangeRequest) -> Verdict {
+pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Verdict {
     if request.key.is_empty() { Err(ApiError::EmptyKey) } else { Ok(()) }
 }
 
 /// Checks a transaction and all operations in it. No list may have more than `ops_max` entries.
 /// Nested transactions share what is left of this limit.
-pub fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
+pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
     ops(request, ops_max)?;
     if has_duplicate_key(request) { Err(ApiError::DuplicateKey) } else { Ok(()) }
 }

@@ -19,7 +19,7 @@ use crate::{
 use quorate_state::apply::Command;
 
 /// Serves `Downgrade`.
-pub async fn downgrade(
+pub(crate) async fn downgrade(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     request: DowngradeRequest,

@@ -1,8 +1,8 @@
 //! The Maintenance service: operations on a single member, such as status, hashes and
 //! defragmentation.
 
-pub mod downgrade;
-pub mod snapshot;
+pub(crate) mod downgrade;
+pub(crate) mod snapshot;
 
 use std::time::Duration;
 
@@ -37,12 +37,12 @@ const TRANSFER_POLL: Duration = Duration::from_millis(10);
 
 /// Serves `etcdserverpb.Maintenance`.
 #[derive(Clone)]
-pub struct MaintenanceService {
+pub(crate) struct MaintenanceService {
     server: ServerHandle,
 }
 
 impl MaintenanceService {
-    pub fn new(server: ServerHandle) -> Self {
+    pub(crate) fn new(server: ServerHandle) -> Self {
         Self { server }
     }
 }

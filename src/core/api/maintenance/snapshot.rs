@@ -55,14 +55,14 @@ const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
 /// The messages of a snapshot.
-pub type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
+pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
 
 /// Starts to send a snapshot. It contains every write that was acknowledged through this member
 /// before.
 ///
 /// # Errors
 /// If too many snapshots are being sent, or the state cannot be flushed in time.
-pub async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
+pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
     let slot = SLOTS.try_acquire().map_err(|_| {
         Status::resource_exhausted(format!("quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"))

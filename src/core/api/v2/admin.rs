@@ -35,13 +35,13 @@ const SETUP_INDEXES: usize = 4;
 
 /// Reads and changes users and roles for one request.
 #[derive(Clone, Copy)]
-pub struct Admin<'a> {
+pub(crate) struct Admin<'a> {
     pub server: &'a ServerHandle,
     pub credentials: &'a RequestCredentials,
 }
 
 impl Admin<'_> {
-    pub async fn serve(self, call: &Call) -> Answer {
+    pub(crate) async fn serve(self, call: &Call) -> Answer {
         if self.server.is_learner() {
             return Err(ApiError::NotForLearner.into());
         }
@@ -73,12 +73,12 @@ impl Admin<'_> {
         Ok(complete(StatusCode::OK, JSON, ""))
     }
 
-    pub fn read<T>(self, read: impl FnOnce(&AuthStore) -> T) -> T {
+    pub(crate) fn read<T>(self, read: impl FnOnce(&AuthStore) -> T) -> T {
         read(&self.server.state().auth.read())
     }
 
     /// Replicates the commands of one change, in order.
-    pub async fn change(self, commands: Vec<AuthCommand>) -> Result<(), Error> {
+    pub(crate) async fn change(self, commands: Vec<AuthCommand>) -> Result<(), Error> {
         self.take_indexes().await?;
         for command in commands {
             let check = async |_: &AuthCommand| self.credentials.caller(self.server).await;
@@ -135,12 +135,12 @@ impl Admin<'_> {
 }
 
 /// The error for a change that does not fit the current users and roles.
-pub fn conflict(text: &str) -> Error {
+pub(crate) fn conflict(text: &str) -> Error {
     Error::new(StatusCode::CONFLICT, format!("auth: {text}"))
 }
 
 /// The error for an unknown `User` or `Role`.
-pub fn missing(kind: &str, name: &str) -> Error {
+pub(crate) fn missing(kind: &str, name: &str) -> Error {
     Error::new(StatusCode::NOT_FOUND, format!("auth: {kind} {name} does not exist."))
 }
 

@@ -31,7 +31,7 @@ const DENIALS: [ApiError; 7] = [
 
 /// Why a request failed.
 #[derive(Debug, Serialize)]
-pub struct Error {
+pub(crate) struct Error {
     #[serde(skip)]
     status: StatusCode,
     #[serde(rename = "errorCode")]
@@ -45,7 +45,7 @@ pub struct Error {
 
 /// What is wrong with a request, with etcd's codes and texts.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-pub enum Invalid {
+pub(crate) enum Invalid {
     #[error("PrevValue is Required in POST form")]
     PreviousValue = 201,
     #[error("The given TTL in POST form is not a number")]
@@ -66,14 +66,14 @@ pub enum Invalid {
 
 impl Invalid {
     /// Creates the error with its cause.
-    pub fn because(self, cause: impl Into<String>) -> Error {
+    pub(crate) fn because(self, cause: impl Into<String>) -> Error {
         Error { status: StatusCode::BAD_REQUEST, code: self as u16, message: self.to_string(), cause: cause.into(), index: 0 }
     }
 }
 
 impl Error {
     /// Creates an error for which etcd has no code. Clients repeat a request with the code 300.
-    pub fn new(status: StatusCode, cause: impl Into<String>) -> Self {
+    pub(crate) fn new(status: StatusCode, cause: impl Into<String>) -> Self {
         if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
             return Self { status, ..Invalid::Field.because(cause) };
         }
@@ -81,7 +81,7 @@ impl Error {
     }
 
     /// Converts a refusal of the tree at `index`.
-    pub fn refused(TreeRefusal { problem, cause }: TreeRefusal, index: i64) -> Self {
+    pub(crate) fn refused(TreeRefusal { problem, cause }: TreeRefusal, index: i64) -> Self {
         let status = match problem {
             Problem::NotFound => StatusCode::NOT_FOUND,
             Problem::CompareFailed | Problem::Exists => StatusCode::PRECONDITION_FAILED,
@@ -93,33 +93,33 @@ impl Error {
     }
 
     /// The error for wrong credentials and missing permissions.
-    pub fn denied() -> Self {
+    pub(crate) fn denied() -> Self {
         Self::refused(Problem::Denied.at(b"Insufficient credentials"), 0)
     }
 
     /// The error for a wait that needs events before `oldest`.
-    pub fn history_cleared(oldest: i64, wanted: i64, index: i64) -> Self {
+    pub(crate) fn history_cleared(oldest: i64, wanted: i64, index: i64) -> Self {
         Self { index, ..Invalid::WaitIndex.because(format!("the requested history has been cleared [{oldest}/{wanted}]")) }
     }
 
-    pub fn is_denied(&self) -> bool {
+    pub(crate) fn is_denied(&self) -> bool {
         self.status == StatusCode::UNAUTHORIZED
     }
 
     /// Returns the error as a line of JSON.
-    pub fn line(&self) -> Bytes {
+    pub(crate) fn line(&self) -> Bytes {
         response::json_line(self)
     }
 
     /// Returns the response in the format of `/v2/keys`.
-    pub fn with_code(self) -> Response<Body> {
+    pub(crate) fn with_code(self) -> Response<Body> {
         let mut response = response::json(self.status, &self);
         response.headers_mut().insert(INDEX, self.index.into());
         response
     }
 
     /// Returns the response in the format of the other paths.
-    pub fn with_message(self) -> Response<Body> {
+    pub(crate) fn with_message(self) -> Response<Body> {
         response::json(self.status, &json!({"message": self.cause}))
     }
 }

@@ -37,7 +37,7 @@ const GRACE_MILLIS: u64 = 250;
 const BATCH_MAX: usize = 256;
 
 /// Expires nodes while this member leads. It never returns.
-pub async fn run(server: &ServerHandle, stats: &Stats) {
+pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
     let mut deadlines = Deadlines::default();
     loop {
         deadlines = if may_expire(server) { deadlines.updated(server).await } else { Deadlines::default() };

@@ -30,7 +30,7 @@ const QUEUED_MAX: usize = 1000;
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// All waits of this member.
-pub struct Feed {
+pub(crate) struct Feed {
     server: ServerHandle,
     table: Mutex<Table>,
 }
@@ -52,7 +52,7 @@ struct Subscriber {
 }
 
 /// The revisions for one wait.
-pub struct Subscription {
+pub(crate) struct Subscription {
     /// The current revision when it began. It gets the later ones.
     pub began_at: i64,
     pub revisions: mpsc::Receiver<i64>,
@@ -67,17 +67,17 @@ impl Drop for Subscription {
 }
 
 impl Feed {
-    pub fn new(server: ServerHandle) -> Arc<Self> {
+    pub(crate) fn new(server: ServerHandle) -> Arc<Self> {
         Arc::new(Self { server, table: Mutex::default() })
     }
 
     /// Returns the number of waits.
-    pub fn subscribers(&self) -> usize {
+    pub(crate) fn subscribers(&self) -> usize {
         self.table.lock().subscribers.len()
     }
 
     /// Subscribes to new revisions, but to none before `from`.
-    pub fn subscribe(self: &Arc<Self>, path: Bytes, recursive: bool, from: i64) -> Subscription {
+    pub(crate) fn subscribe(self: &Arc<Self>, path: Bytes, recursive: bool, from: i64) -> Subscription {
         let (queue, revisions) = mpsc::channel(QUEUED_MAX);
         let mut table = self.table.lock();
         // Read under the lock, so the task finds the subscriber for each later revision.

@@ -31,7 +31,7 @@ use quorate_storage::backend::BackendError;
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Serves a request for a key.
-pub async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
+pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
     let parameters = Parameters::parse(call)?;
     let action = parameters.action(&call.head.method);
     if api.server.is_learner() && (action != Action::Get || parameters.quorum || parameters.wait) {

@@ -16,7 +16,7 @@ use crate::{
 use quorate_state::auth::{Author, GUEST};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
-pub async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {
+pub(crate) async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {
     let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
     if !server.state().auth.is_enabled() {
         return Ok(credentials.verified_as(Author::default()));
@@ -35,7 +35,7 @@ pub async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCreden
 }
 
 /// Returns a value that changes whenever permissions may have changed.
-pub fn users_version(server: &ServerHandle) -> (bool, u64) {
+pub(crate) fn users_version(server: &ServerHandle) -> (bool, u64) {
     (server.state().auth.is_enabled(), server.state().auth.revision())
 }
 

@@ -11,7 +11,7 @@ use crate::{
 use quorate_state::membership::Member;
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.
-pub fn machines(server: &ServerHandle) -> Response<Body> {
+pub(crate) fn machines(server: &ServerHandle) -> Response<Body> {
     let voters = server.members().into_iter().filter(|member| !member.is_learner);
     let mut urls: Vec<String> = voters.flat_map(|member| member.client_urls).collect();
     urls.sort_unstable();
@@ -19,7 +19,7 @@ pub fn machines(server: &ServerHandle) -> Response<Body> {
 }
 
 /// Lists the members, or returns the leader.
-pub fn serve(server: &ServerHandle, call: &Call) -> Answer {
+pub(crate) fn serve(server: &ServerHandle, call: &Call) -> Answer {
     if call.head.method != Method::GET {
         return Err(refuse_change(call));
     }

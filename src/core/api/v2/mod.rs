@@ -53,7 +53,7 @@ use quorate_storage::backend::BackendError;
 const ATTEMPTS_MAX: usize = 4;
 
 /// Serves the paths below `/v2/`.
-pub struct KeysApi {
+pub(crate) struct KeysApi {
     server: ServerHandle,
     unfinished: Arc<UnfinishedRequests>,
     stop: Stop,
@@ -91,19 +91,19 @@ struct Call {
 type Answer = Result<Response<Body>, Error>;
 
 impl KeysApi {
-    pub fn new(server: ServerHandle, unfinished: Arc<UnfinishedRequests>, stop: Stop) -> Arc<Self> {
+    pub(crate) fn new(server: ServerHandle, unfinished: Arc<UnfinishedRequests>, stop: Stop) -> Arc<Self> {
         let (feed, stats) = (Feed::new(server.clone()), Stats::new(server.clock().unix_millis()));
         Arc::new(Self { server, unfinished, stop, feed, stats })
     }
 
     /// Whether this API answers requests for the path, at least with an error.
-    pub fn serves(path: &str) -> bool {
+    pub(crate) fn serves(path: &str) -> bool {
         path.starts_with("/v2/")
     }
 
     /// Runs the background jobs until the member stops. They are needed even if this member does not
     /// serve the API: as the leader it expires the nodes that were written through other members.
-    pub async fn run(self: Arc<Self>) {
+    pub(crate) async fn run(self: Arc<Self>) {
         tokio::select! {
             () = self.stop.wait() => {}
             () = expiry::run(&self.server, &self.stats) => {}
@@ -111,7 +111,7 @@ impl KeysApi {
         }
     }
 
-    pub async fn answer<B>(&self, request: Request<B>) -> Response<Body>
+    pub(crate) async fn answer<B>(&self, request: Request<B>) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes, Error: Into<BoxError>> + Unpin,
     {

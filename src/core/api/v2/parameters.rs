@@ -17,7 +17,7 @@ const FIELDS_MAX: usize = 1000;
 
 /// The parameters of a request.
 #[derive(Default)]
-pub struct Parameters {
+pub(crate) struct Parameters {
     pub recursive: bool,
     pub quorum: bool,
     pub wait: bool,
@@ -36,7 +36,7 @@ pub struct Parameters {
 
 impl Parameters {
     /// Reads the parameters from the body and the query.
-    pub fn parse(call: &Call) -> Result<Self, Error> {
+    pub(crate) fn parse(call: &Call) -> Result<Self, Error> {
         check_path(call)?;
         let form = Form::of(call)?;
         let mut parameters = Self {
@@ -83,7 +83,7 @@ impl Parameters {
     }
 
     /// Returns the operation that the request asks for.
-    pub fn action(&self, method: &Method) -> Action {
+    pub(crate) fn action(&self, method: &Method) -> Action {
         let compares = !self.previous_value.is_empty() || self.previous_index != 0;
         match (method, self.previous_exists) {
             (&Method::POST, _) | (&Method::PUT, Some(false)) => Action::Create,
@@ -97,7 +97,7 @@ impl Parameters {
     }
 
     /// Returns the command for a write. Its TTL begins at `now_millis`.
-    pub fn write(&self, call: &Call, now_millis: u64) -> TreeWrite {
+    pub(crate) fn write(&self, call: &Call, now_millis: u64) -> TreeWrite {
         let action = self.action(&call.head.method);
         TreeWrite {
             action: action.into(),

@@ -19,7 +19,11 @@ use crate::listener::unfinished_requests::UnfinishedRequests;
 const FORM_EXPANSION_MAX: usize = 3;
 
 /// Reads a whole body. Fails if it is too large, or if [`UnfinishedRequests`] cancels it.
-pub async fn read_body<B>(mut body: B, request_bytes_max: usize, unfinished: &Arc<UnfinishedRequests>) -> Result<Bytes, Error>
+pub(crate) async fn read_body<B>(
+    mut body: B,
+    request_bytes_max: usize,
+    unfinished: &Arc<UnfinishedRequests>,
+) -> Result<Bytes, Error>
 where
     B: Body<Data = Bytes> + Unpin,
 {
@@ -43,18 +47,18 @@ where
 }
 
 /// Returns the content type without its parameters.
-pub fn content_type(head: &Parts) -> &str {
+pub(crate) fn content_type(head: &Parts) -> &str {
     let header = head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     header.and_then(|text| text.split(';').next()).unwrap_or_default().trim()
 }
 
 /// Decodes `%XX`. Returns `None` if an escape is malformed.
-pub fn unescape(text: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn unescape(text: &[u8]) -> Option<Vec<u8>> {
     malformed_escape(text).is_none().then(|| percent_decode(text).collect())
 }
 
 /// Returns the position of the first `%` without two hexadecimal digits.
-pub fn malformed_escape(text: &[u8]) -> Option<usize> {
+pub(crate) fn malformed_escape(text: &[u8]) -> Option<usize> {
     let has_digits = |at: usize| text.get(at + 1..at + 3).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
     (0..text.len()).find(|at| text[*at] == b'%' && !has_digits(*at))
 }

@@ -17,13 +17,13 @@ use crate::{
 use quorate_state::tree::{Event, Node, path};
 
 /// The header with the index of the store.
-pub const INDEX: &str = "x-etcd-index";
-pub const TEXT: &str = "text/plain; charset=utf-8";
+pub(crate) const INDEX: &str = "x-etcd-index";
+pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 /// The bytes of a path that are escaped in a redirect.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Returns a successful response of `/v2/keys` at `index`.
-pub fn success(server: &ServerHandle, status: StatusCode, index: i64, body: Bytes) -> Response<Body> {
+pub(crate) fn success(server: &ServerHandle, status: StatusCode, index: i64, body: Bytes) -> Response<Body> {
     let mut response = complete(status, JSON, body);
     let headers = response.headers_mut();
     headers.insert(INDEX, index.into());
@@ -33,15 +33,15 @@ pub fn success(server: &ServerHandle, status: StatusCode, index: i64, body: Byte
 }
 
 /// Returns an event as a line of JSON.
-pub fn event_line(server: &ServerHandle, event: &Event) -> Bytes {
+pub(crate) fn event_line(server: &ServerHandle, event: &Event) -> Bytes {
     json_line(&Timed(event, server.clock().unix_millis()))
 }
 
-pub fn json(status: StatusCode, value: &impl Serialize) -> Response<Body> {
+pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Response<Body> {
     complete(status, JSON, json_line(value))
 }
 
-pub fn json_line(value: &impl Serialize) -> Bytes {
+pub(crate) fn json_line(value: &impl Serialize) -> Bytes {
     let mut line = serde_json::to_vec(value).expect("all names are strings");
     line.push(b'\n');
     line.shrink_to_fit();
@@ -49,16 +49,16 @@ pub fn json_line(value: &impl Serialize) -> Bytes {
 }
 
 /// Formats milliseconds since 1970 as in RFC 3339.
-pub fn date(millis: u64) -> String {
+pub(crate) fn date(millis: u64) -> String {
     Timestamp::from_millisecond(millis.cast_signed()).unwrap_or(Timestamp::MAX).to_string()
 }
 
-pub fn not_found() -> Response<Body> {
+pub(crate) fn not_found() -> Response<Body> {
     failure(StatusCode::NOT_FOUND, "404 page not found")
 }
 
 /// The response for a path with a malformed escape. The body is etcd's, so a header explains it.
-pub fn malformed_path() -> Response<Body> {
+pub(crate) fn malformed_path() -> Response<Body> {
     let mut response = complete(StatusCode::BAD_REQUEST, TEXT, "400 Bad Request");
     let cause = HeaderValue::from_static("a % in the path is not followed by two hexadecimal digits");
     response.headers_mut().insert("x-quorate-cause", cause);
@@ -66,7 +66,7 @@ pub fn malformed_path() -> Response<Body> {
 }
 
 /// Returns a redirect if the decoded path contains `//`, `.` or `..`.
-pub fn redirect_to_clean(head: &Parts, decoded: &[u8]) -> Option<Response<Body>> {
+pub(crate) fn redirect_to_clean(head: &Parts, decoded: &[u8]) -> Option<Response<Body>> {
     let mut clean = path::clean(decoded);
     if clean.is_empty() || decoded.ends_with(b"/") {
         clean.push(b'/');

@@ -27,7 +27,7 @@ use quorate_state::{
 
 /// The body of a PUT. `permissions` is for a new role; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]
-pub struct RoleChange {
+pub(crate) struct RoleChange {
     role: String,
     permissions: Option<Permissions>,
     grant: Option<Permissions>,
@@ -52,28 +52,28 @@ type Range = (Bytes, Bytes);
 type Grants = BTreeSet<(Range, Type)>;
 
 /// Returns the name of a role in the v3 API.
-pub fn stored_name(name: &str) -> &str {
+pub(crate) fn stored_name(name: &str) -> &str {
     if name == "guest" { GUEST } else { name }
 }
 
 /// Returns the name of a role in this API.
-pub fn shown_name(name: &str) -> &str {
+pub(crate) fn shown_name(name: &str) -> &str {
     if name == GUEST { "guest" } else { name }
 }
 
-pub fn list(auth: &AuthStore) -> Value {
+pub(crate) fn list(auth: &AuthStore) -> Value {
     let names: BTreeSet<&str> = auth.role_names().map(shown_name).chain([ROOT]).collect();
     json!({"roles": names.into_iter().flat_map(|name| describe(auth, name)).collect::<Vec<_>>()})
 }
 
-pub fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
+pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let grants = held_by(auth, name).ok_or_else(|| missing("Role", name))?;
     let patterns = |kind| grants.iter().filter(|grant| grant.1 == kind).map(|(range, _)| pattern_of(range)).collect::<Vec<_>>();
     Ok(json!({"role": shown_name(name), "permissions": {"kv": {"read": patterns(Type::Read), "write": patterns(Type::Write)}}}))
 }
 
 /// Creates or changes a role.
-pub async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Answer {
+pub(crate) async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Answer {
     if change.role != name {
         return Err(Invalid::Field.because("Role JSON name does not match the name in the URL"));
     }
@@ -90,14 +90,14 @@ pub async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Answer {
     Ok(response::json(status, &admin.read(|auth| describe(auth, name))?))
 }
 
-pub async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
+pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
     check_changeable(name)?;
     admin.read(|auth| describe(auth, name))?;
     admin.change(vec![AuthCommand::RoleDelete(AuthRoleDeleteRequest { role: stored_name(name).to_owned() })]).await
 }
 
 /// Returns the commands that add the role of guests, with access to all paths.
-pub fn add_guest() -> Vec<AuthCommand> {
+pub(crate) fn add_guest() -> Vec<AuthCommand> {
     add(GUEST, &all_paths())
 }
 

@@ -22,7 +22,7 @@ const COUNTERS: [(Action, &str); 7] = [
 
 /// Counters and times of this member.
 #[derive(Default)]
-pub struct Stats {
+pub(crate) struct Stats {
     started_millis: u64,
     leader_since_millis: AtomicU64,
     /// Failures and successes of each action.
@@ -30,16 +30,16 @@ pub struct Stats {
 }
 
 impl Stats {
-    pub fn new(started_millis: u64) -> Self {
+    pub(crate) fn new(started_millis: u64) -> Self {
         Self { started_millis, ..Self::default() }
     }
 
-    pub fn count(&self, action: Action, succeeded: bool) {
+    pub(crate) fn count(&self, action: Action, succeeded: bool) {
         self.counter(action, succeeded).fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records the time of each change of the leader, until consensus stops.
-    pub async fn follow_leaders(&self, server: &ServerHandle) {
+    pub(crate) async fn follow_leaders(&self, server: &ServerHandle) {
         let mut leadership = server.node().leadership();
         loop {
             self.leader_since_millis.store(server.clock().unix_millis(), Ordering::Relaxed);
@@ -49,7 +49,7 @@ impl Stats {
         }
     }
 
-    pub fn serve(&self, server: &ServerHandle, path: &[u8], waits: usize) -> Answer {
+    pub(crate) fn serve(&self, server: &ServerHandle, path: &[u8], waits: usize) -> Answer {
         let body = match path {
             b"/self" => self.of_member(server),
             b"/store" => self.of_store(waits),

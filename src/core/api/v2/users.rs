@@ -19,7 +19,7 @@ use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]
-pub struct UserChange {
+pub(crate) struct UserChange {
     user: String,
     password: Option<String>,
     roles: Option<Vec<String>>,
@@ -27,18 +27,18 @@ pub struct UserChange {
     revoke: Option<Vec<String>>,
 }
 
-pub fn list(auth: &AuthStore) -> Value {
+pub(crate) fn list(auth: &AuthStore) -> Value {
     let users = auth.users().filter(|user| user.name() != GUEST);
     json!({"users": users.flat_map(|user| describe(auth, user.name())).collect::<Vec<_>>()})
 }
 
-pub fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
+pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let user = auth.user(name).ok_or_else(|| missing("User", name))?;
     Ok(json!({"user": name, "roles": user.roles().iter().flat_map(|role| roles::describe(auth, role)).collect::<Vec<_>>()}))
 }
 
 /// Creates or changes a user.
-pub async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Answer {
+pub(crate) async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Answer {
     if change.user != name {
         return Err(Invalid::Field.because("User JSON name does not match the name in the URL"));
     }
@@ -68,13 +68,13 @@ pub async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Answer {
     Ok(response::json(status, &json!({"user": name, "roles": held})))
 }
 
-pub async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
+pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
     admin.read(|auth| describe(auth, name))?;
     admin.change(vec![remove(name)]).await
 }
 
 /// Returns the command that gives a role to a user.
-pub fn grant(user: &str, role: &str) -> AuthCommand {
+pub(crate) fn grant(user: &str, role: &str) -> AuthCommand {
     AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() })
 }
 

@@ -30,7 +30,7 @@ const HISTORY_REVISIONS: i64 = 1000;
 const STREAM_ENDS_AFTER: Duration = Duration::from_secs(1);
 
 /// Begins a wait.
-pub async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+pub(crate) async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
     let server = &api.server;
     let author = credentials.caller(server).await?.author;
     let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;

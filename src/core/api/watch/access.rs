@@ -8,7 +8,7 @@ use tonic::Status;
 use crate::{api::grpc::credentials::RequestCredentials, server::ServerHandle};
 
 /// Checks permissions for watchers, once for each when it is created.
-pub trait WatchAccess: Send + Sync + 'static {
+pub(crate) trait WatchAccess: Send + Sync + 'static {
     /// Checks that the caller may read the range. `range_end` is as in the request.
     ///
     /// # Errors
@@ -17,7 +17,7 @@ pub trait WatchAccess: Send + Sync + 'static {
 }
 
 /// See [`WatchAccess::may_watch`].
-pub type WatchVerdict<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
+pub(crate) type WatchVerdict<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
 
 impl WatchAccess for ServerHandle {
     fn may_watch<'a>(&'a self, credentials: &'a RequestCredentials, key: &'a Bytes, range_end: &'a Bytes) -> WatchVerdict<'a> {

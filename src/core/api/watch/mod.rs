@@ -10,8 +10,8 @@
 //!
 //! The service is written by hand, not generated, because its responses are already encoded.
 
-pub mod access;
-pub mod message;
+pub(crate) mod access;
+pub(crate) mod message;
 #[cfg(test)]
 mod tests;
 
@@ -57,7 +57,7 @@ use crate::{
 
 /// Configuration of the Watch service.
 #[derive(Clone, Copy, Debug)]
-pub struct WatchOptions {
+pub(crate) struct WatchOptions {
     /// Interval between progress notifications, for watchers that requested them. Each stream adds
     /// up to 10 %.
     pub progress_interval: Duration,
@@ -73,7 +73,7 @@ impl WatchOptions {
 
 /// Serves `etcdserverpb.Watch`.
 #[derive(Clone)]
-pub struct WatchService {
+pub(crate) struct WatchService {
     inner: Arc<Inner>,
 }
 
@@ -86,7 +86,7 @@ struct Inner {
 }
 
 impl WatchService {
-    pub fn new(
+    pub(crate) fn new(
         hub: WatchHandle,
         facts: Arc<dyn HeaderFacts>,
         leader: Arc<dyn LeaderWatch>,

@@ -44,6 +44,7 @@ use tokio::{
 };
 use tower_service::Service;
 
+pub(crate) use super::bind::Listener;
 use super::{
     bind::Accepted,
     call_metrics::RequestBody,
@@ -53,10 +54,7 @@ use super::{
     requests::RequestHandler,
     socket::{ClientStream, NewCalls},
 };
-pub use super::{
-    bind::{ListenError, Listener},
-    limits::ConnectionLimits,
-};
+pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 use crate::{
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
@@ -95,23 +93,23 @@ const _: () = assert!(STREAM_WINDOW_BYTES / MESSAGE_BYTES_MIN * (256 - MESSAGE_B
 
 /// Which requests a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Serves {
+pub(crate) enum Serves {
     GrpcAndHttp,
     Grpc,
     Http,
 }
 
 /// A boxed error.
-pub type BoxError = Box<dyn StdError + Send + Sync>;
+pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
 
 /// Body of a response.
-pub trait OutgoingBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
+pub(crate) trait OutgoingBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> OutgoingBody for B {}
 
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
-pub trait ConnectionService<Q, A>:
+pub(crate) trait ConnectionService<Q, A>:
     Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send> + Clone + Send + 'static
 {
 }
@@ -139,7 +137,7 @@ struct ConnectionServer<G, H> {
 ///
 /// `grpc` must always be ready to be called. Returns about half a second after the stop, when all
 /// connections are closed.
-pub async fn serve<G, GB, H>(
+pub(crate) async fn serve<G, GB, H>(
     listener: Listener,
     serves: Serves,
     grpc: G,

@@ -52,7 +52,7 @@ impl Source {
 }
 
 /// A database, and the log entries that it does not contain yet.
-pub struct EtcdMember {
+pub(crate) struct EtcdMember {
     pub database: Database<File>,
     pub entries: Vec<EtcdEntry>,
     position: FilePosition,
@@ -63,7 +63,7 @@ impl EtcdMember {
     ///
     /// # Errors
     /// If a server uses it, or it is damaged.
-    pub fn open(source: &Source) -> Result<Self, BackupError> {
+    pub(crate) fn open(source: &Source) -> Result<Self, BackupError> {
         match source {
             Source::Snapshot { path, skip_hash_check } => {
                 let (database, position) = (open(path, !skip_hash_check)?, FilePosition::default());
@@ -94,7 +94,7 @@ impl EtcdMember {
     ///
     /// # Errors
     /// If an entry cannot be applied.
-    pub fn replay(self, state: Arc<Lmdb>) -> Result<i64, BackupError> {
+    pub(crate) fn replay(self, state: Arc<Lmdb>) -> Result<i64, BackupError> {
         let FilePosition { index, term } = self.position;
         let applied = encode_applied(&AppliedState { index, term, ..AppliedState::default() });
         state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;

@@ -74,7 +74,7 @@ impl Facts {
     }
 
     /// Returns the key for comparing survivors; elections use the same order.
-    pub fn rank(&self) -> (u64, u64) {
+    pub(crate) fn rank(&self) -> (u64, u64) {
         (self.last.term, self.last.index)
     }
 }

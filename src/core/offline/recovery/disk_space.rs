@@ -34,7 +34,7 @@ struct Demand {
 }
 
 /// Returns the space that a data directory may need, for a state of this size in bytes.
-pub fn needed(state: u64) -> u64 {
+pub(crate) fn needed(state: u64) -> u64 {
     state + STATE_RESERVE_BYTES + LOG_BYTES
 }
 
@@ -42,7 +42,7 @@ pub fn needed(state: u64) -> u64 {
 ///
 /// # Errors
 /// [`RecoveryError::NoSpace`], or if a directory cannot be read.
-pub fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
+pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
     let root = &to.data_dir;
     let log = to.wal_dir.clone().unwrap_or_else(|| root.join("log"));
     let reclaimable = |folder: &Path| if is_unfinished(root) { bytes_in(folder) } else { Ok(0) };
@@ -57,7 +57,7 @@ pub fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
 ///
 /// # Errors
 /// As [`check`].
-pub fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> {
+pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> {
     check_each_file_system(&[demand(path, 0, needed)?])
 }
 
@@ -105,7 +105,7 @@ fn bytes_in(folder: &Path) -> Result<u64, RecoveryError> {
 }
 
 /// Returns the nearest existing directory at or above `path`.
-pub fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
+pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
     let mut nearest = path;
     loop {
         match fs::canonicalize(if nearest.as_os_str().is_empty() { Path::new(".") } else { nearest }) {

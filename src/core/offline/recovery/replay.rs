@@ -16,7 +16,7 @@ const SLICE_BYTES: u64 = 8 << 20;
 const FLUSH_BYTES: usize = 64 << 20;
 
 /// A state that log entries are applied to.
-pub struct Replay {
+pub(crate) struct Replay {
     pub state: SharedState,
     pub applier: Applier,
     /// Bytes of the applied entries.
@@ -29,7 +29,7 @@ impl Replay {
     ///
     /// # Errors
     /// If it cannot be read or is damaged.
-    pub fn begin(backend: Arc<Backend>) -> Result<Self, RecoveryError> {
+    pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, RecoveryError> {
         let state = SharedState::load(Arc::clone(&backend))?;
         let applier = Applier::open(state.clone())?;
         Ok(Self { state, applier, bytes: 0, backend })
@@ -39,7 +39,7 @@ impl Replay {
     ///
     /// # Errors
     /// If the log or the state cannot be read, or an entry cannot be applied.
-    pub fn apply_in_memory(&mut self, log: &dyn LogStore, to: &LogState, bytes_max: u64) -> Result<bool, RecoveryError> {
+    pub(crate) fn apply_in_memory(&mut self, log: &dyn LogStore, to: &LogState, bytes_max: u64) -> Result<bool, RecoveryError> {
         while self.applier.applied().index < to.last.index {
             if self.bytes >= bytes_max {
                 return Ok(false);
@@ -53,7 +53,7 @@ impl Replay {
     ///
     /// # Errors
     /// See [`Self::apply_in_memory`]; also if the disk cannot be written.
-    pub fn apply_to_disk(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
+    pub(crate) fn apply_to_disk(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
         while self.applier.applied().index < to.last.index {
             self.apply_slice(log, to)?;
             if self.backend.state().active.bytes() >= FLUSH_BYTES {
@@ -71,7 +71,7 @@ impl Replay {
     ///
     /// # Errors
     /// If the state cannot be read, or an entry cannot be applied.
-    pub fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), RecoveryError> {
+    pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), RecoveryError> {
         for entry in entries {
             self.bytes += entry.weight() as u64;
             self.applier.apply(&as_committed(entry), |_| Reads::NONE)?;
@@ -84,7 +84,7 @@ impl Replay {
     ///
     /// # Errors
     /// If the disk cannot be written.
-    pub fn flush(&mut self) -> Result<(), RecoveryError> {
+    pub(crate) fn flush(&mut self) -> Result<(), RecoveryError> {
         let closed = self.applier.close_generation().expect("each generation is written before the next is closed");
         let flush = Flush::new(closed.state, closed.generation, None);
         flush.commit()?;

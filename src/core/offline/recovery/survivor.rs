@@ -82,7 +82,7 @@ impl Survivor {
     ///
     /// # Errors
     /// If the state or the log is damaged, or the file cannot be written.
-    pub fn copy_state(&self, to: &Path) -> Result<Arc<Lmdb>, RecoveryError> {
+    pub(crate) fn copy_state(&self, to: &Path) -> Result<Arc<Lmdb>, RecoveryError> {
         self.state.copy_compacted(to)?;
         let copy = Arc::new(Lmdb::open(to)?);
         let mut replay = Replay::begin(Arc::new(Backend::open(Arc::clone(&copy) as _)?))?;

@@ -19,10 +19,10 @@
 //!   [`SNAPSHOT_RESUME_TIMEOUT`](super::limits::SNAPSHOT_RESUME_TIMEOUT).
 //! - `rows` defines the format and the checksums of chunks.
 
-pub mod receive;
-pub mod receive_slot;
-pub mod receiver;
-pub mod rows;
-pub mod send;
-pub mod sender;
-pub mod transfer_metrics;
+pub(crate) mod receive;
+pub(crate) mod receive_slot;
+pub(crate) mod receiver;
+pub(crate) mod rows;
+pub(crate) mod send;
+pub(crate) mod sender;
+pub(crate) mod transfer_metrics;

@@ -28,7 +28,7 @@ use super::{
 use crate::background;
 
 /// Responses to the sender.
-pub type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;
+pub(crate) type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;
 
 /// Interval at which the last report is repeated as a sign of life. On a slow line, one chunk can
 /// take long.
@@ -73,7 +73,7 @@ impl ProgressReports {
 /// - `DeadlineExceeded`: no data arrived for too long.
 /// - `Internal`: the snapshot could not be stored.
 /// - `Aborted`: the connection broke.
-pub async fn receive(
+pub(crate) async fn receive(
     inbound: &Arc<dyn Inbound>,
     slot: &Arc<ReceiveSlot>,
     (ids, from): (Ids, u64),

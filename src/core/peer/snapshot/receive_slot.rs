@@ -25,7 +25,7 @@ use super::{super::limits::SNAPSHOT_CANCEL_TIMEOUT, receiver::SnapshotReceiver};
 use crate::background;
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
-pub struct ReceiveSlot {
+pub(crate) struct ReceiveSlot {
     /// How long an interrupted snapshot is kept.
     keep_for: Duration,
     current: Mutex<SlotState>,
@@ -52,14 +52,14 @@ enum Stage {
 }
 
 /// The right to receive a snapshot. Dropping it frees the slot.
-pub struct SlotGuard {
+pub(crate) struct SlotGuard {
     slot: Arc<ReceiveSlot>,
     number: u64,
     cancel: watch::Receiver<bool>,
 }
 
 /// What the previous attempt has left.
-pub enum Previous {
+pub(crate) enum Previous {
     None,
     /// The first part of the same snapshot.
     Same(SnapshotReceiver),
@@ -69,7 +69,7 @@ pub enum Previous {
 
 impl ReceiveSlot {
     /// Creates an empty slot. Interrupted snapshots are kept for `keep_for`.
-    pub fn new(keep_for: Duration) -> Self {
+    pub(crate) fn new(keep_for: Duration) -> Self {
         Self { keep_for, current: Mutex::default(), changed: Notify::new() }
     }
 
@@ -78,7 +78,11 @@ impl ReceiveSlot {
     ///
     /// # Errors
     /// `Unavailable` while another snapshot is being received.
-    pub async fn acquire(self: &Arc<Self>, from: u64, header: &wire::SnapshotHeader) -> Result<(SlotGuard, Previous), Status> {
+    pub(crate) async fn acquire(
+        self: &Arc<Self>,
+        from: u64,
+        header: &wire::SnapshotHeader,
+    ) -> Result<(SlotGuard, Previous), Status> {
         let acquiring = async {
             loop {
                 let changed = self.changed.notified();
@@ -134,7 +138,7 @@ impl ReceiveSlot {
 
 impl SlotGuard {
     /// Completes when another attempt needs the slot.
-    pub async fn cancelled(&mut self) {
+    pub(crate) async fn cancelled(&mut self) {
         // The sender is part of the stage, which does not change while this guard exists.
         if self.cancel.wait_for(|cancel| *cancel).await.is_err() {
             std::future::pending::<()>().await;
@@ -142,7 +146,7 @@ impl SlotGuard {
     }
 
     /// Keeps the stored chunks for the next attempt. Must be called on a runtime with a timer.
-    pub fn keep_partial(self, receiving: SnapshotReceiver) {
+    pub(crate) fn keep_partial(self, receiving: SnapshotReceiver) {
         self.slot.current.lock().stage = Stage::Interrupted(receiving);
         let (slot, number, keep_for) = (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
         // Holds no strong reference. So when the member stops, the snapshot is dropped with the

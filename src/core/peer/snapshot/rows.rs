@@ -55,7 +55,7 @@ impl Block {
     }
 
     /// The key of the last row, if there is one.
-    pub fn last_key(&self) -> Option<&[u8]> {
+    pub(crate) fn last_key(&self) -> Option<&[u8]> {
         let (end, length) = self.last_key;
         (self.rows > 0).then(|| &self.bytes[end - length..end])
     }
@@ -69,7 +69,7 @@ impl Block {
 }
 
 /// CRC-32C of a chunk, as described at [`wire::Rows`].
-pub fn checksum(rows: &wire::Rows) -> u32 {
+pub(crate) fn checksum(rows: &wire::Rows) -> u32 {
     let length = u32::try_from(rows.table.len()).unwrap_or(u32::MAX);
     let table = crc32c::crc32c_append(crc32c::crc32c(&length.to_le_bytes()), rows.table.as_bytes());
     crc32c::crc32c_append(table, &rows.rows)

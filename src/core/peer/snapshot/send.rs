@@ -79,18 +79,18 @@ impl SendError {
 }
 
 /// Reports once to the node how the transfer ended. Dropping it reports a failure.
-pub struct Report {
+pub(crate) struct Report {
     inbound: Arc<dyn Inbound>,
     member: u64,
     is_reported: bool,
 }
 
 impl Report {
-    pub fn new(inbound: Arc<dyn Inbound>, member: u64) -> Self {
+    pub(crate) fn new(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         Self { inbound, member, is_reported: false }
     }
 
-    pub fn end(mut self, ok: bool) {
+    pub(crate) fn end(mut self, ok: bool) {
         self.is_reported = true;
         self.inbound.snapshot_sent(self.member, ok);
     }
@@ -108,7 +108,7 @@ impl Drop for Report {
 ///
 /// The caller has set `is_sending_snapshot`. It is cleared only when the source is closed too, so
 /// that threads do not pile up on a disk that hangs.
-pub async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, message: wire::Message, report: Report) {
+pub(crate) async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, message: wire::Message, report: Report) {
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
     let (mut end, ended) = oneshot::channel();

@@ -9,7 +9,7 @@ use super::super::{Inbound, SnapshotTransferEvent};
 use crate::clock;
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.
-pub struct TransferMetrics {
+pub(crate) struct TransferMetrics {
     inbound: Arc<dyn Inbound>,
     member: u64,
     is_sent: bool,
@@ -19,19 +19,19 @@ pub struct TransferMetrics {
 
 impl TransferMetrics {
     /// Begins a transfer to this member.
-    pub fn sending(inbound: Arc<dyn Inbound>, member: u64) -> Self {
+    pub(crate) fn sending(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::SendBegan);
         Self { inbound, member, is_sent: true, began: clock::now(), ok: false }
     }
 
     /// Begins a transfer from this member.
-    pub fn receiving(inbound: Arc<dyn Inbound>, member: u64) -> Self {
+    pub(crate) fn receiving(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::ReceiveBegan);
         Self { inbound, member, is_sent: false, began: clock::now(), ok: false }
     }
 
     /// Ends the transfer. Returns how long it took.
-    pub fn end(mut self, ok: bool) -> Duration {
+    pub(crate) fn end(mut self, ok: bool) -> Duration {
         self.ok = ok;
         self.began.elapsed()
     }

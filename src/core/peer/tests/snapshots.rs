@@ -15,17 +15,17 @@ use super::{
     *,
 };
 
-pub fn request(from: u64, to: u64) -> wire::Message {
+pub(crate) fn request(from: u64, to: u64) -> wire::Message {
     let snapshot = Some(wire::Snapshot { index: 42, term: 3, voters: vec![1, 2], ..Default::default() });
     wire::Message { snapshot, ..message(kind::SNAPSHOT, from, to, 0) }
 }
 
-pub fn header(from: u64, to: u64, nonce: u64) -> Part {
+pub(crate) fn header(from: u64, to: u64, nonce: u64) -> Part {
     Part::Header(wire::SnapshotHeader { message: Some(request(from, to)), nonce })
 }
 
 /// `count` rows of `bytes` each.
-pub fn rows(table: &str, count: usize, bytes: usize) -> impl Iterator<Item = Result<Row, String>> {
+pub(crate) fn rows(table: &str, count: usize, bytes: usize) -> impl Iterator<Item = Result<Row, String>> {
     (0..count).map(move |at| Ok((table.to_owned(), format!("{at:08}").into_bytes(), vec![at as u8; bytes])))
 }
 
@@ -150,7 +150,7 @@ async fn send_parts(member: &Member, parts: Vec<Part>) -> Result<u64, Status> {
 }
 
 /// A chunk of rows with 10 bytes each.
-pub fn chunk(table: &str, count: usize) -> wire::Rows {
+pub(crate) fn chunk(table: &str, count: usize) -> wire::Rows {
     let mut block = Block::new(CHUNK_BYTES);
     rows(table, count, 10).for_each(|row| {
         let (_, key, value) = row.unwrap();
@@ -159,7 +159,7 @@ pub fn chunk(table: &str, count: usize) -> wire::Rows {
     block.seal(table.to_owned())
 }
 
-pub fn trailer(chunks: &[&wire::Rows]) -> Part {
+pub(crate) fn trailer(chunks: &[&wire::Rows]) -> Part {
     let mut tally = Tally::default();
     chunks.iter().for_each(|chunk| tally.add(PackedRows::check(chunk).unwrap().count(), chunk.crc32c));
     Part::Trailer(tally.into())

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::*;
 
 /// Starts one. Returns its URL and the calls that it receives.
-pub async fn start(member_id: u64) -> (String, Recorder) {
+pub(crate) async fn start(member_id: u64) -> (String, Recorder) {
     let recorded = Recorder::default();
     let deaf = UnresponsivePeer {
         ids: Ids { cluster_id: CLUSTER, member_id },

@@ -38,12 +38,12 @@ struct Probe {
 }
 
 impl Probes {
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         self.now += 1;
     }
 
     /// Forgets the probe to this member: it has responded, or the connection was lost.
-    pub fn clear(&mut self, member: u64) {
+    pub(crate) fn clear(&mut self, member: u64) {
         self.sent.remove(&member);
     }
 

@@ -86,7 +86,7 @@ impl Change {
 
     /// Describes a command that is requested. Returns `None` for reads and for commands that
     /// members create themselves.
-    pub fn of_command(command: &Command) -> Option<Self> {
+    pub(crate) fn of_command(command: &Command) -> Option<Self> {
         Some(match command {
             Command::Put(put) => Self::of_keys("put", &put.key, &[]),
             Command::DeleteRange(delete) => Self::of_keys("delete", &delete.key, &delete.range_end),

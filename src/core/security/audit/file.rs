@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const ERROR_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The audit log's file, with the path that it follows.
-pub struct AuditFile {
+pub(crate) struct AuditFile {
     path: PathBuf,
     lines: Lines<File>,
     inode: (u64, u64),
@@ -31,7 +31,7 @@ impl AuditFile {
     ///
     /// # Errors
     /// If it cannot be opened.
-    pub fn open(path: &Path, now: Instant) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path, now: Instant) -> io::Result<Self> {
         let (file, inode) = open(path)?;
         Ok(Self { path: path.to_owned(), lines: Lines::new(file), inode, checked_at: now, error_logged_at: None })
     }
@@ -40,7 +40,7 @@ impl AuditFile {
     ///
     /// # Errors
     /// See [`Lines::write`].
-    pub fn write(&mut self, line: &[u8], now: Instant) -> io::Result<()> {
+    pub(crate) fn write(&mut self, line: &[u8], now: Instant) -> io::Result<()> {
         if now.duration_since(self.checked_at) >= CHECK_INTERVAL {
             self.checked_at = now;
             self.reopen_if_rotated(now);
@@ -90,14 +90,14 @@ fn inode(found: &Metadata) -> (u64, u64) {
 }
 
 /// Writes lines so that a failed write damages only its own line.
-pub struct Lines<W> {
+pub(crate) struct Lines<W> {
     out: W,
     /// The last line may have been written in part.
     is_torn: bool,
 }
 
 impl<W: Write> Lines<W> {
-    pub fn new(out: W) -> Self {
+    pub(crate) fn new(out: W) -> Self {
         Self { out, is_torn: false }
     }
 
@@ -105,7 +105,7 @@ impl<W: Write> Lines<W> {
     ///
     /// # Errors
     /// If the line was not written, or only in part.
-    pub fn write(&mut self, line: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, line: &[u8]) -> io::Result<()> {
         if self.is_torn {
             self.out.write_all(b"\n")?;
         }

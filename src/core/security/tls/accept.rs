@@ -204,12 +204,12 @@ fn is_gone(error: &io::Error) -> bool {
 
 impl HalfOpen {
     /// Returns `Ready` when the connection must be closed in favour of a newer one.
-    pub fn poll_evicted(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_evicted(&mut self, context: &mut Context<'_>) -> Poll<()> {
         Pin::new(&mut self.evicted).poll(context).map(drop)
     }
 
     /// Runs `work`. Returns `None` if the connection must be closed before it is done.
-    pub async fn unless_evicted<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn unless_evicted<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
             done = work => Some(done),

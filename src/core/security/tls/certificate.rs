@@ -34,7 +34,7 @@ impl PeerCertificate {
     ///
     /// Source: Go's `VerifyHostname`. webpki would reject `*.lan` for `n1.lan`, and every host name
     /// that ends in a number.
-    pub fn is_valid_for(&self, host: &str) -> bool {
+    pub(crate) fn is_valid_for(&self, host: &str) -> bool {
         let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         match address.parse::<IpAddr>() {
             Ok(address) => self.ip_addresses.iter().any(|known| known.to_canonical() == address.to_canonical()),
@@ -67,24 +67,24 @@ fn is_name_of(name: &str, host: &str) -> bool {
 }
 
 /// Returns the public key in a certificate, with its algorithm, as DER (SubjectPublicKeyInfo).
-pub fn public_key_of(certificate: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn public_key_of(certificate: &[u8]) -> Option<Vec<u8>> {
     parse(&CertificateDer::from(certificate)).map(|parsed| parsed.public_key().raw.to_vec())
 }
 
-pub fn parse<'c>(certificate: &'c CertificateDer<'_>) -> Option<X509Certificate<'c>> {
+pub(crate) fn parse<'c>(certificate: &'c CertificateDer<'_>) -> Option<X509Certificate<'c>> {
     X509Certificate::from_der(certificate).ok().filter(|(rest, _)| rest.is_empty()).map(|(_, parsed)| parsed)
 }
 
 /// What a certificate is used for in a handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     ServerAuth,
     ClientAuth,
 }
 
 impl Purpose {
     /// Returns the extended key usage that webpki demands of a certificate and its intermediates.
-    pub fn usage(self) -> webpki::KeyUsage {
+    pub(crate) fn usage(self) -> webpki::KeyUsage {
         match self {
             Self::ServerAuth => webpki::KeyUsage::server_auth(),
             Self::ClientAuth => webpki::KeyUsage::client_auth(),
@@ -93,7 +93,7 @@ impl Purpose {
 
     /// Returns whether the extended key usage permits this purpose. A certificate without one
     /// permits all.
-    pub fn is_allowed_by(self, certificate: &X509Certificate<'_>) -> bool {
+    pub(crate) fn is_allowed_by(self, certificate: &X509Certificate<'_>) -> bool {
         match certificate.extended_key_usage() {
             Ok(Some(usage)) => {
                 let usage = usage.value;
@@ -107,12 +107,12 @@ impl Purpose {
 
 /// Returns the last common name. If it cannot be decoded the result is empty, not the common name
 /// before it.
-pub fn common_name(name: &X509Name<'_>) -> String {
+pub(crate) fn common_name(name: &X509Name<'_>) -> String {
     name.iter_common_name().last().and_then(|value| value.as_str().ok()).unwrap_or_default().to_owned()
 }
 
 /// Returns the subject alternative names and addresses.
-pub fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<String>, Vec<IpAddr>) {
+pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<String>, Vec<IpAddr>) {
     let (mut names, mut addresses) = (Vec::new(), Vec::new());
     let Ok(Some(found)) = certificate.subject_alternative_name() else { return (names, addresses) };
     for name in &found.value.general_names {

@@ -53,7 +53,7 @@ struct Search<'c> {
 ///
 /// # Errors
 /// [`Error::UnknownIssuer`] if there is none, or the problem of a chain that was found.
-pub fn verify_chain(
+pub(crate) fn verify_chain(
     certificate: &CertificateDer<'_>,
     sent: &[CertificateDer<'_>],
     bundle: &[CertificateDer<'_>],

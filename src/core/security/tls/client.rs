@@ -71,7 +71,7 @@ impl ClientTls {
     ///
     /// # Errors
     /// See [`ClientTls::new`].
-    pub fn of_member(settings: &TlsSettings) -> Result<Self, TlsError> {
+    pub(crate) fn of_member(settings: &TlsSettings) -> Result<Self, TlsError> {
         let client_identity = settings.client_identity.clone().or_else(|| settings.identity.clone());
         Self::with("peer calls", &TlsSettings { client_identity, ..settings.clone() }, settings.auto.is_some())
     }
@@ -87,7 +87,7 @@ impl ClientTls {
     ///
     /// rustls rejects names that end in a number, such as `etcd.1`. For such a host no name is
     /// sent, but the certificate is still verified for it.
-    pub fn config_for(&self, host: &str) -> (Arc<ClientConfig>, ServerName<'static>) {
+    pub(crate) fn config_for(&self, host: &str) -> (Arc<ClientConfig>, ServerName<'static>) {
         let host = self.server_name.as_deref().unwrap_or(host).to_owned();
         let current = self.setup.current();
         let ClientSetup { config, verifier } = &*current;
@@ -106,7 +106,7 @@ impl ClientTls {
     }
 
     /// Calls `callback` with the expiry dates of the files, now and after each reload.
-    pub fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
+    pub(crate) fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
         self.setup.on_reload(Box::new(callback));
     }
 

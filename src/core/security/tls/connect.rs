@@ -84,7 +84,7 @@ impl Connector {
     }
 
     /// Limits the TCP handshake, but not the TLS handshake after it.
-    pub fn with_tcp_timeout(self, timeout: Duration) -> Self {
+    pub(crate) fn with_tcp_timeout(self, timeout: Duration) -> Self {
         Self { tcp_timeout: Some(timeout), ..self }
     }
 

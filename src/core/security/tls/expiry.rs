@@ -34,7 +34,7 @@ pub struct Expiry {
 }
 
 /// The expiry dates of several files.
-pub type Expiries = Vec<Expiry>;
+pub(crate) type Expiries = Vec<Expiry>;
 
 impl ExpiryKind {
     /// Returns the name for metrics.
@@ -53,7 +53,7 @@ impl Expiry {
         Self { kind, path: path.to_owned(), from, until, lifetime: until - from }
     }
 
-    pub fn of_certificates(kind: ExpiryKind, path: &Path, certificates: &[CertificateDer<'_>]) -> Option<Self> {
+    pub(crate) fn of_certificates(kind: ExpiryKind, path: &Path, certificates: &[CertificateDer<'_>]) -> Option<Self> {
         let validities = certificates.iter().filter_map(parse).map(|parsed| {
             let validity = parsed.validity();
             (validity.not_before.timestamp(), validity.not_after.timestamp())
@@ -63,7 +63,7 @@ impl Expiry {
         Some(Self { kind, path: path.to_owned(), from, until, lifetime: until - begun })
     }
 
-    pub fn of_revoked(path: &Path, revoked: &Revoked) -> Option<Self> {
+    pub(crate) fn of_revoked(path: &Path, revoked: &Revoked) -> Option<Self> {
         let until = revoked.next_update?;
         let from = revoked.this_update;
         Some(Self { kind: ExpiryKind::RevocationList, path: path.to_owned(), from, until, lifetime: until - from })

@@ -21,8 +21,8 @@ pub struct FileUse(pub &'static str);
 
 pub const CERTIFICATE: FileUse = FileUse("the certificate");
 pub const KEY: FileUse = FileUse("the key");
-pub const AUTHORITIES: FileUse = FileUse("the authorities");
-pub const REVOCATIONS: FileUse = FileUse("the revocation list");
+pub(crate) const AUTHORITIES: FileUse = FileUse("the authorities");
+pub(crate) const REVOCATIONS: FileUse = FileUse("the revocation list");
 
 /// Contents of a set of files, all read at nearly the same time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,7 +85,7 @@ impl Contents {
     ///
     /// # Errors
     /// If there is none, or the PEM data is damaged.
-    pub fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
+    pub(crate) fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
         let bytes = self.of(path);
         let mut lists = Vec::new();
         for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(bytes) {

@@ -26,14 +26,14 @@ struct Explained {
 }
 
 /// Describes a failed handshake of a client.
-pub fn handshake_failed(error: &io::Error) -> io::Error {
+pub(crate) fn handshake_failed(error: &io::Error) -> io::Error {
     let text = format!("authentication handshake failed: {}", explain(error));
     io::Error::new(error.kind(), Explained { text, is_refusal: is_tls_error(error) })
 }
 
 /// Describes a failure after the handshake. In TLS 1.3 the server verifies the client's certificate
 /// only then.
-pub fn with_explanation(error: io::Error) -> io::Error {
+pub(crate) fn with_explanation(error: io::Error) -> io::Error {
     let is_refusal = is_tls_error(&error);
     if is_refusal || error.kind() == io::ErrorKind::UnexpectedEof {
         io::Error::new(error.kind(), Explained { text: explain(&error), is_refusal })
@@ -68,7 +68,7 @@ fn explain_tls(error: &Error) -> String {
 }
 
 /// Describes a certificate error that occurred outside a handshake.
-pub fn error_text(error: &Error) -> String {
+pub(crate) fn error_text(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(error) => certificate_text(error),
         other => other.to_string(),
@@ -76,7 +76,7 @@ pub fn error_text(error: &Error) -> String {
 }
 
 /// Describes why a certificate is rejected.
-pub fn certificate_text(error: &CertificateError) -> String {
+pub(crate) fn certificate_text(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => "certificate signed by unknown authority".to_owned(),
         CertificateError::BadSignature => {

@@ -19,7 +19,7 @@ use super::{
 ///
 /// # Errors
 /// The file and the problem.
-pub fn read(contents: &Contents, files: &IdentityFiles, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, TlsError> {
+pub(crate) fn read(contents: &Contents, files: &IdentityFiles, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, TlsError> {
     let chain = contents.certificates(&files.cert, CERTIFICATE)?;
     let certified = CertifiedKey::new(chain, read_key(contents, &files.key, provider)?);
     let damaged = || TlsError::Certificate { path: files.cert.clone(), reason: "malformed certificate".to_owned() };
@@ -37,14 +37,14 @@ pub fn read(contents: &Contents, files: &IdentityFiles, provider: &CryptoProvide
 ///
 /// # Errors
 /// The file and the problem.
-pub fn read_key(contents: &Contents, path: &Path, provider: &CryptoProvider) -> Result<Arc<dyn SigningKey>, TlsError> {
+pub(crate) fn read_key(contents: &Contents, path: &Path, provider: &CryptoProvider) -> Result<Arc<dyn SigningKey>, TlsError> {
     let unusable = |error: Error| TlsError::Key { path: path.to_owned(), reason: error.to_string() };
     provider.key_provider.load_private_key(contents.key(path)?).map_err(unusable)
 }
 
 /// Presents the same certificate in every handshake.
 #[derive(Debug)]
-pub struct FixedCertificate(pub Arc<CertifiedKey>);
+pub(crate) struct FixedCertificate(pub Arc<CertifiedKey>);
 
 impl ResolvesServerCert for FixedCertificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {

@@ -43,15 +43,15 @@ mod identity;
 mod kinds_tests;
 mod peer_address;
 mod protocols;
-pub mod reload;
+pub(crate) mod reload;
 mod revoked;
-pub mod self_signed;
+pub(crate) mod self_signed;
 mod server;
 mod settings_error;
 mod signature;
 mod stream;
 #[cfg(test)]
-pub mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 mod trust;
@@ -62,10 +62,11 @@ mod webpki_error;
 
 use std::path::PathBuf;
 
-pub use self::certificate::{PeerCertificate, public_key_of};
-pub use self::peer_address::check_address;
+pub use self::certificate::PeerCertificate;
+pub(crate) use self::certificate::public_key_of;
+pub(crate) use self::peer_address::check_address;
 pub use client::{ClientTls, ClientTlsSettings};
-pub use expiry::{Expiries, Expiry, ExpiryKind};
+pub(crate) use expiry::{Expiries, Expiry, ExpiryKind};
 pub use handshake_error::{explain, is_refusal};
 pub use protocols::{Protocols, TlsVersion};
 pub use server::ServerTls;

@@ -24,7 +24,7 @@ use crate::host_names;
 ///
 /// # Errors
 /// If none holds; the text lists what was compared.
-pub async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Result<(), String> {
+pub(crate) async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Result<(), String> {
     let resolver = || TokioResolver::builder_tokio().and_then(hickory_resolver::ResolverBuilder::build);
     check_address_by(certificate, remote, resolver).await
 }

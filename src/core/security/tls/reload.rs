@@ -31,7 +31,7 @@ use crate::clock;
 
 /// Shortest time between two checks, so that a flood of handshakes does not cause a flood of `stat`
 /// calls.
-pub const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval of the thread's checks.
 const WATCH_PAUSE: Duration = Duration::from_millis(250);
 /// How long files must be unusable before this is logged.
@@ -45,7 +45,7 @@ type Make<T> = Box<dyn Fn(&Contents) -> Result<(T, Expiries), TlsError> + Send +
 type ReloadCallback = Box<dyn Fn(&Expiries) + Send + Sync>;
 
 /// A value built from files, which is rebuilt when they change.
-pub struct Reloading<T> {
+pub(crate) struct Reloading<T> {
     /// Name in the log, such as "client".
     name: &'static str,
     files: Vec<(PathBuf, FileUse)>,
@@ -77,7 +77,7 @@ impl<T: Send + Sync> Reloading<T> {
     ///
     /// # Errors
     /// If files cannot be read or used.
-    pub fn new(name: &'static str, files: Vec<(PathBuf, FileUse)>, make: Make<T>) -> Result<Self, TlsError> {
+    pub(crate) fn new(name: &'static str, files: Vec<(PathBuf, FileUse)>, make: Make<T>) -> Result<Self, TlsError> {
         let changes = FileChanges::since_now(files.iter().map(|(path, _)| path.clone()).collect(), unix_millis());
         let contents = Contents::read(&files)?;
         let (value, expiries) = make(&contents)?;
@@ -94,20 +94,20 @@ impl<T: Send + Sync> Reloading<T> {
     }
 
     /// Checks the files and returns the current value.
-    pub fn current(&self) -> Arc<T> {
+    pub(crate) fn current(&self) -> Arc<T> {
         self.check_files();
         self.current.load_full()
     }
 
     /// Calls `callback` with the expiry dates of the current value, and again after each reload.
-    pub fn on_reload(&self, callback: ReloadCallback) {
+    pub(crate) fn on_reload(&self, callback: ReloadCallback) {
         let mut state = self.state.lock();
         callback(&state.expiries);
         state.callback = Some(callback);
     }
 
     /// Checks whether the files have changed. Returns at once if another thread is doing so.
-    pub fn check_files(&self) {
+    pub(crate) fn check_files(&self) {
         let Some(mut state) = self.state.try_lock() else { return };
         let now = clock::now();
         if now.duration_since(state.checked_at) >= CHECK_INTERVAL {
@@ -200,7 +200,7 @@ impl<T: Send + Sync> Watched for Reloading<T> {
 ///
 /// # Errors
 /// If the thread cannot be started.
-pub fn watch(watched: Vec<Weak<dyn Watched>>) -> std::io::Result<()> {
+pub(crate) fn watch(watched: Vec<Weak<dyn Watched>>) -> std::io::Result<()> {
     let check_files = move || {
         loop {
             let live: Vec<_> = watched.iter().filter_map(Weak::upgrade).collect();

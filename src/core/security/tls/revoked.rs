@@ -25,7 +25,7 @@ use super::{TlsError, certificate::parse, files::Contents, signature::has_signed
 
 /// Revoked serial numbers by issuer, both in DER.
 #[derive(Debug, Default)]
-pub struct Revoked {
+pub(crate) struct Revoked {
     by_issuer: BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>,
     /// When the first of the lists is due for an update, in seconds since 1970.
     pub next_update: Option<i64>,
@@ -39,7 +39,12 @@ impl Revoked {
     ///
     /// # Errors
     /// If a list cannot be read, or was not issued by one of the authorities.
-    pub fn read(contents: &Contents, path: &Path, ca: &Path, authorities: &[CertificateDer<'static>]) -> Result<Self, TlsError> {
+    pub(crate) fn read(
+        contents: &Contents,
+        path: &Path,
+        ca: &Path,
+        authorities: &[CertificateDer<'static>],
+    ) -> Result<Self, TlsError> {
         let mut revoked = Self::default();
         Self::lists(contents, path, |list| revoked.add(list, path, ca, authorities))?;
         Ok(revoked)
@@ -49,7 +54,7 @@ impl Revoked {
     ///
     /// # Errors
     /// If a list cannot be read, or `take` returns an error.
-    pub fn lists(
+    pub(crate) fn lists(
         contents: &Contents,
         path: &Path,
         mut take: impl FnMut(&CertificateRevocationList<'_>) -> Result<(), TlsError>,
@@ -90,7 +95,7 @@ impl Revoked {
     }
 
     /// Returns the serial number of the first revoked certificate, in hexadecimal.
-    pub fn find_revoked<'c>(&self, certificates: impl Iterator<Item = &'c CertificateDer<'c>>) -> Option<String> {
+    pub(crate) fn find_revoked<'c>(&self, certificates: impl Iterator<Item = &'c CertificateDer<'c>>) -> Option<String> {
         if self.by_issuer.is_empty() {
             return None;
         }

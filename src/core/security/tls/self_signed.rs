@@ -31,7 +31,7 @@ const DAYS_PER_YEAR: i64 = 365;
 ///
 /// # Errors
 /// If it cannot be created or written.
-pub fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
+pub(crate) fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
     let files = IdentityFiles { cert: auto.dir.join(CERT), key: auto.dir.join(KEY_NAME) };
     let now = (clock::unix_millis() / 1000).cast_signed();
     if !is_good(&files, now) {

@@ -61,7 +61,7 @@ impl ServerTls {
     }
 
     /// Returns the configuration for a port that serves only HTTP/2.
-    pub fn http_2(&self) -> Arc<ServerConfig> {
+    pub(crate) fn http_2(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.configs.current().http_2)
     }
 
@@ -76,7 +76,7 @@ impl ServerTls {
     }
 
     /// Calls `callback` with the expiry dates of the files, now and after each reload.
-    pub fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
+    pub(crate) fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
         self.configs.on_reload(Box::new(callback));
     }
 }
@@ -127,7 +127,12 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
 }
 
 /// Reads the rules that apply to valid certificates: revocation lists and allowed names.
-pub fn rules(contents: &Contents, settings: &TlsSettings, trust: &Trust, expiries: &mut Expiries) -> Result<Rules, TlsError> {
+pub(crate) fn rules(
+    contents: &Contents,
+    settings: &TlsSettings,
+    trust: &Trust,
+    expiries: &mut Expiries,
+) -> Result<Rules, TlsError> {
     let revoked = match (&settings.crl, &settings.ca) {
         (Some(crl), Some(ca)) => Revoked::read(contents, crl, ca, &trust.certificates)?,
         _ => Revoked::default(),

@@ -10,7 +10,7 @@ use x509_parser::{
 
 /// Returns whether the message was signed with this key, by an algorithm that handshakes support
 /// too.
-pub fn has_signed(
+pub(crate) fn has_signed(
     key: &SubjectPublicKeyInfo<'_>,
     algorithm: &AlgorithmIdentifier<'_>,
     signature: &BitString<'_>,

@@ -69,7 +69,7 @@ impl Stream {
 
     /// Returns the certificate that the other side presented. It is verified unless verification is
     /// turned off.
-    pub fn peer_certificate(&self) -> Option<PeerCertificate> {
+    pub(crate) fn peer_certificate(&self) -> Option<PeerCertificate> {
         match self {
             Self::Plain(_) => None,
             Self::Tls(stream) => stream.get_ref().1.peer_certificates()?.first().and_then(PeerCertificate::read),

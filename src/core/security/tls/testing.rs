@@ -12,7 +12,7 @@ use rcgen::{
 use time::{Duration, OffsetDateTime};
 
 /// A certificate authority.
-pub struct Authority {
+pub(crate) struct Authority {
     params: CertificateParams,
     key: KeyPair,
     pub pem: String,
@@ -20,7 +20,7 @@ pub struct Authority {
 
 /// Contents of a certificate.
 #[derive(Clone)]
-pub struct Leaf<'l> {
+pub(crate) struct Leaf<'l> {
     /// Empty means that the certificate has none.
     pub common_name: &'l str,
     /// Names and addresses.
@@ -38,7 +38,7 @@ pub struct Leaf<'l> {
 }
 
 /// Extended key usages for servers and clients.
-pub const BOTH: &[ExtendedKeyUsagePurpose] = &[ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+pub(crate) const BOTH: &[ExtendedKeyUsagePurpose] = &[ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
 
 impl Default for Leaf<'_> {
     fn default() -> Self {
@@ -58,7 +58,7 @@ impl Default for Leaf<'_> {
 }
 
 /// A certificate and its key, in PEM.
-pub struct Issued {
+pub(crate) struct Issued {
     pub cert: String,
     pub key: String,
 }
@@ -91,34 +91,34 @@ fn now() -> OffsetDateTime {
 }
 
 impl Authority {
-    pub fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         Self::of(&Leaf { common_name: name, names: &[], usages: &[], is_authority: true, ..Leaf::default() })
     }
 
-    pub fn of(leaf: &Leaf<'_>) -> Self {
+    pub(crate) fn of(leaf: &Leaf<'_>) -> Self {
         let (params, key) = (params(leaf, now()), KeyPair::generate().unwrap());
         let pem = params.self_signed(&key).unwrap().pem();
         Self { params, key, pem }
     }
 
     /// Creates an authority that another one has signed.
-    pub fn below(above: &Self, leaf: &Leaf<'_>) -> Self {
+    pub(crate) fn below(above: &Self, leaf: &Leaf<'_>) -> Self {
         let (params, key) = (params(leaf, now()), KeyPair::generate().unwrap());
         let pem = params.signed_by(&key, &Issuer::from_params(&above.params, &above.key)).unwrap().pem();
         Self { params, key, pem }
     }
 
     /// Returns another self-signed certificate for the same name and key.
-    pub fn again(&self, leaf: &Leaf<'_>) -> String {
+    pub(crate) fn again(&self, leaf: &Leaf<'_>) -> String {
         params(leaf, now()).self_signed(&self.key).unwrap().pem()
     }
 
     /// Returns this authority's own certificate with its key.
-    pub fn own(&self) -> Issued {
+    pub(crate) fn own(&self) -> Issued {
         Issued { cert: self.pem.clone(), key: self.key.serialize_pem() }
     }
 
-    pub fn issue(&self, leaf: &Leaf<'_>) -> Issued {
+    pub(crate) fn issue(&self, leaf: &Leaf<'_>) -> Issued {
         let key = KeyPair::generate().unwrap();
         let issuer = Issuer::from_params(&self.params, &self.key);
         let cert = params(leaf, now()).signed_by(&key, &issuer).unwrap().pem();
@@ -126,7 +126,7 @@ impl Authority {
     }
 
     /// Creates a revocation list.
-    pub fn revoke(&self, serials: &[u64]) -> String {
+    pub(crate) fn revoke(&self, serials: &[u64]) -> String {
         let now = now();
         let revoked = |serial: &u64| RevokedCertParams {
             serial_number: SerialNumber::from(*serial),
@@ -147,22 +147,22 @@ impl Authority {
 }
 
 /// Creates a self-signed certificate that is marked as a CA, as many instructions do.
-pub fn self_signed(leaf: &Leaf<'_>) -> Issued {
+pub(crate) fn self_signed(leaf: &Leaf<'_>) -> Issued {
     let key = KeyPair::generate().unwrap();
     let cert = params(leaf, now()).self_signed(&key).unwrap().pem();
     Issued { cert, key: key.serialize_pem() }
 }
 
 /// A directory of certificate files.
-pub struct Files<'d>(pub &'d Path);
+pub(crate) struct Files<'d>(pub &'d Path);
 
 impl Files<'_> {
     /// Writes `NAME.pem` and `NAME.key`, each atomically.
-    pub fn put(&self, name: &str, issued: &Issued) -> (PathBuf, PathBuf) {
+    pub(crate) fn put(&self, name: &str, issued: &Issued) -> (PathBuf, PathBuf) {
         (self.write(&format!("{name}.pem"), &issued.cert), self.write(&format!("{name}.key"), &issued.key))
     }
 
-    pub fn write(&self, name: &str, text: &str) -> PathBuf {
+    pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
         let (path, new) = (self.0.join(name), self.0.join(format!("{name}.new")));
         fs::write(&new, text).unwrap();
         fs::rename(&new, &path).unwrap();

@@ -38,7 +38,7 @@ pub(super) struct TestPki {
 }
 
 impl TestPki {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let pki = Self { dir: tempfile::tempdir().unwrap(), authority: Authority::new("authority") };
         pki.files().write("ca.pem", &pki.authority.pem);
         pki.put("server", &Leaf::default());
@@ -46,19 +46,19 @@ impl TestPki {
         pki
     }
 
-    pub fn files(&self) -> Files<'_> {
+    pub(crate) fn files(&self) -> Files<'_> {
         Files(self.dir.path())
     }
 
-    pub fn put(&self, name: &str, leaf: &Leaf<'_>) {
+    pub(crate) fn put(&self, name: &str, leaf: &Leaf<'_>) {
         self.files().put(name, &self.authority.issue(leaf));
     }
 
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    pub fn identity(&self, name: &str) -> IdentityFiles {
+    pub(crate) fn identity(&self, name: &str) -> IdentityFiles {
         IdentityFiles { cert: self.path(&format!("{name}.pem")), key: self.path(&format!("{name}.key")) }
     }
 
@@ -66,7 +66,7 @@ impl TestPki {
         TlsSettings { identity: Some(self.identity("server")), ca: Some(self.path("ca.pem")), ..TlsSettings::default() }
     }
 
-    pub fn server(&self) -> ServerTls {
+    pub(crate) fn server(&self) -> ServerTls {
         self.server_with(|_| {})
     }
 
@@ -76,7 +76,7 @@ impl TestPki {
         ServerTls::new("test", "trusted-ca-file", &settings).unwrap()
     }
 
-    pub fn client(&self, name: &str) -> ClientTls {
+    pub(crate) fn client(&self, name: &str) -> ClientTls {
         let settings = ClientTlsSettings {
             identity: Some(self.identity(name)),
             ca: Some(self.path("ca.pem")),
@@ -86,7 +86,7 @@ impl TestPki {
     }
 
     /// Returns the server's result of a handshake with this client certificate.
-    pub async fn verdict(&self, server: &ServerTls, issued: &Issued) -> Result<PeerCertificate, String> {
+    pub(crate) async fn verdict(&self, server: &ServerTls, issued: &Issued) -> Result<PeerCertificate, String> {
         self.files().put("caller", issued);
         handshake(server, &self.client("caller"), "localhost").await.0
     }

@@ -20,7 +20,7 @@ use super::{
 
 /// A bundle of trusted certificates.
 #[derive(Debug)]
-pub struct Trust {
+pub(crate) struct Trust {
     pub certificates: Vec<CertificateDer<'static>>,
     /// The certificates that may sign others.
     authorities: Vec<TrustAnchor<'static>>,
@@ -41,7 +41,7 @@ struct Limits {
 
 /// Whether authorities must be valid now. Diagnosis ignores their dates to find further problems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ValidityPeriod {
+pub(crate) enum ValidityPeriod {
     Enforced,
     Ignored,
 }
@@ -51,7 +51,7 @@ impl Trust {
     ///
     /// # Errors
     /// If there are none, or one cannot be used.
-    pub fn read(contents: &Contents, path: &Path) -> Result<Self, TlsError> {
+    pub(crate) fn read(contents: &Contents, path: &Path) -> Result<Self, TlsError> {
         let certificates = contents.certificates(path, AUTHORITIES)?;
         for certificate in &certificates {
             anchor_from_trusted_cert(certificate)
@@ -64,7 +64,7 @@ impl Trust {
     ///
     /// # Errors
     /// If there are none.
-    pub fn of_the_system() -> Result<Self, TlsError> {
+    pub(crate) fn of_the_system() -> Result<Self, TlsError> {
         let found = rustls_native_certs::load_native_certs();
         let trust = Self::of(found.certs);
         if trust.authorities.is_empty() {
@@ -90,12 +90,12 @@ impl Trust {
 
     /// Returns the subjects that a server sends so that clients can choose a certificate. Source:
     /// Go, which sends all of the bundle.
-    pub fn subjects(&self) -> &[DistinguishedName] {
+    pub(crate) fn subjects(&self) -> &[DistinguishedName] {
         &self.subjects
     }
 
     /// Returns whether an authority is valid now.
-    pub fn has_valid_authority(&self, now: UnixTime) -> bool {
+    pub(crate) fn has_valid_authority(&self, now: UnixTime) -> bool {
         self.limits.iter().any(|limits| limits.valid.contains(&secs(now)))
     }
 
@@ -107,7 +107,7 @@ impl Trust {
     ///
     /// # Errors
     /// Why the chain is rejected.
-    pub fn verify_chain(
+    pub(crate) fn verify_chain(
         &self,
         leaf: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
@@ -194,7 +194,7 @@ fn is_format_error(refusal: &webpki::Error) -> bool {
 }
 
 /// Returns how many intermediates an authority allows below it.
-pub fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
+pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
     let constraints = authority.basic_constraints().ok().flatten().map(|found| found.value);
     let most = constraints.and_then(|constraints| constraints.path_len_constraint);
     most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX)
@@ -206,7 +206,7 @@ pub fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
 /// `keyCertSign`. Many self-signed certificates, such as those of `--auto-tls`, are marked as a CA
 /// without this key usage. Their owners must not be able to issue certificates for other
 /// names.
-pub fn may_sign(certificate: &X509Certificate<'_>) -> bool {
+pub(crate) fn may_sign(certificate: &X509Certificate<'_>) -> bool {
     let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;
     is_authority && certificate.key_usage().is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
 }

@@ -21,7 +21,7 @@ use super::{
 
 /// Rules that apply to a certificate with a valid chain.
 #[derive(Debug, Default)]
-pub struct Rules {
+pub(crate) struct Rules {
     pub allowed_cns: Vec<String>,
     pub allowed_hostnames: Vec<String>,
     pub revoked: Revoked,
@@ -29,7 +29,7 @@ pub struct Rules {
 
 /// Why a certificate with a valid chain is rejected.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
-pub enum RuleViolation {
+pub(crate) enum RuleViolation {
     #[error("its common name {found:?} is not among the allowed ones, {}", .allowed.join(", "))]
     CommonName { found: String, allowed: Vec<String> },
     #[error("it is valid for {}, and not for any of the allowed names, {}", names(.found), .allowed.join(", "))]
@@ -62,7 +62,7 @@ impl Rules {
 }
 
 /// Formats the names in a certificate for an error text.
-pub fn names(found: &[String]) -> String {
+pub(crate) fn names(found: &[String]) -> String {
     if found.is_empty() { "no name".to_owned() } else { found.join(", ") }
 }
 
@@ -139,7 +139,7 @@ macro_rules! verify_handshake_signatures {
 
 /// Verifies client certificates.
 #[derive(Debug)]
-pub struct ClientVerifier {
+pub(crate) struct ClientVerifier {
     pub trust: Trust,
     pub rules: Rules,
     pub provider: Arc<CryptoProvider>,
@@ -167,7 +167,7 @@ impl ClientCertVerifier for ClientVerifier {
 
 /// Verifies server certificates. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct ServerVerifier {
+pub(crate) struct ServerVerifier {
     pub trust: Arc<Trust>,
     pub rules: Arc<Rules>,
     pub provider: Arc<CryptoProvider>,
@@ -205,7 +205,7 @@ impl ServerCertVerifier for ServerVerifier {
 /// Accepts any certificate whose key the server has. The connection is encrypted, but the server is
 /// not authenticated.
 #[derive(Debug)]
-pub struct AcceptAnyCertificate(pub Arc<CryptoProvider>);
+pub(crate) struct AcceptAnyCertificate(pub Arc<CryptoProvider>);
 
 impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(

@@ -8,12 +8,12 @@ use webpki::{KeyUsage, RequiredEkuNotFoundContext};
 use super::certificate::Purpose;
 
 /// Returns the error for an extended key usage that lacks this purpose.
-pub fn lacks_usage(purpose: Purpose) -> webpki::Error {
+pub(crate) fn lacks_usage(purpose: Purpose) -> webpki::Error {
     webpki::Error::RequiredEkuNotFoundContext(RequiredEkuNotFoundContext { required: purpose.usage(), present: Vec::new() })
 }
 
 /// Converts an error. One without a counterpart in rustls is kept in [`CertificateError::Other`].
-pub fn from_webpki(error: webpki::Error) -> Error {
+pub(crate) fn from_webpki(error: webpki::Error) -> Error {
     use webpki::Error as Of;
     let error = match error {
         Of::BadDer | Of::BadDerTime | Of::TrailingData(_) => CertificateError::BadEncoding,

@@ -57,17 +57,17 @@ impl LoginKey {
 
 /// For a user name and a source, or all sources together: when all attempts are back.
 #[derive(Default)]
-pub struct FailedLogins(Mutex<HashMap<(NameDigest, Option<Source>), Instant>>);
+pub(crate) struct FailedLogins(Mutex<HashMap<(NameDigest, Option<Source>), Instant>>);
 
 impl FailedLogins {
     /// Returns whether an attempt is left.
-    pub fn allow(&self, login: &LoginKey, now: Instant) -> bool {
+    pub(crate) fn allow(&self, login: &LoginKey, now: Instant) -> bool {
         let full_at = self.0.lock();
         OWN.allows(full_at.get(&(login.name, Some(login.source))), now) || SHARED.allows(full_at.get(&(login.name, None)), now)
     }
 
     /// Counts a failed login.
-    pub fn add(&self, login: &LoginKey, now: Instant) {
+    pub(crate) fn add(&self, login: &LoginKey, now: Instant) {
         let mut full_at = self.0.lock();
         if full_at.len() >= ENTRIES_MAX {
             full_at.retain(|_, full_at| *full_at > now);

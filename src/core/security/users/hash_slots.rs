@@ -19,25 +19,25 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::source::Source;
 
 /// The slots of all sources, and the common ones.
-pub struct HashSlots {
+pub(crate) struct HashSlots {
     count: usize,
     common: Arc<Semaphore>,
     of_sources: Mutex<HashMap<Source, Arc<Semaphore>>>,
 }
 
 /// The right to compute a hash, until it is dropped.
-pub struct HashSlot {
+pub(crate) struct HashSlot {
     _of_source: OwnedSemaphorePermit,
     _common: OwnedSemaphorePermit,
 }
 
 impl HashSlots {
-    pub fn new(count: usize) -> Self {
+    pub(crate) fn new(count: usize) -> Self {
         Self { count, common: Arc::new(Semaphore::new(count)), of_sources: Mutex::default() }
     }
 
     /// Waits for a slot. A login that is given up meanwhile leaves the queue.
-    pub async fn take(&self, source: Source) -> HashSlot {
+    pub(crate) async fn take(&self, source: Source) -> HashSlot {
         let of_source = self.slots_of(source).acquire_owned().await.expect("it is never closed");
         let common = Arc::clone(&self.common).acquire_owned().await.expect("it is never closed");
         HashSlot { _of_source: of_source, _common: common }

@@ -42,7 +42,7 @@ pub enum SignError {
 }
 
 /// The keys of signed tokens, reloaded when their files change.
-pub struct JwtKeys {
+pub(crate) struct JwtKeys {
     config: JwtConfig,
     algorithm: Algorithm,
     current: Mutex<Current>,
@@ -98,7 +98,7 @@ impl JwtKeys {
     ///
     /// # Errors
     /// A text that names the option and the problem.
-    pub fn load(config: &JwtConfig) -> Result<Self, String> {
+    pub(crate) fn load(config: &JwtConfig) -> Result<Self, String> {
         let found = ALGORITHMS.iter().find(|(name, _)| *name == config.sign_method);
         let (_, algorithm) = *found.ok_or_else(|| {
             let known = ALGORITHMS.map(|(name, _)| name).join(", ");
@@ -147,7 +147,7 @@ impl JwtKeys {
     }
 
     /// Returns the user and revision of a valid token.
-    pub fn author_of(&self, token: &str, now: Instant) -> Option<Author> {
+    pub(crate) fn author_of(&self, token: &str, now: Instant) -> Option<Author> {
         let unix_secs = clock::unix_millis() / 1000;
         match token::decode(token, &self.config.sign_method, &self.keys(now).public, unix_secs) {
             Ok(ReceivedClaims { username, revision }) => {
@@ -165,7 +165,7 @@ impl JwtKeys {
     ///
     /// # Errors
     /// [`SignError::VerifyOnly`] without a private key.
-    pub fn sign(&self, user: &str, revision: u64, now_millis: u64, now: Instant) -> Result<String, SignError> {
+    pub(crate) fn sign(&self, user: &str, revision: u64, now_millis: u64, now: Instant) -> Result<String, SignError> {
         let exp = now_millis / 1000 + self.config.ttl.as_secs();
         let claims = Claims { username: user.to_owned(), revision, exp };
         let keys = self.keys(now);

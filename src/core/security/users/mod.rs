@@ -15,13 +15,13 @@
 //! - [`jwt`] signs and verifies JWT tokens; [`token_expiry`] ends simple tokens that are no longer
 //!   used
 
-pub mod failed_logins;
+pub(crate) mod failed_logins;
 mod hash_slots;
-pub mod jwt;
+pub(crate) mod jwt;
 mod options;
-pub mod passwords;
-pub mod source;
-pub mod token_expiry;
+pub(crate) mod passwords;
+pub(crate) mod source;
+pub(crate) mod token_expiry;
 
 use std::sync::Arc;
 

@@ -119,7 +119,7 @@ impl Passwords {
     ///
     /// # Errors
     /// [`PasswordError::TooLong`].
-    pub fn check_length(password: &str) -> Result<(), PasswordError> {
+    pub(crate) fn check_length(password: &str) -> Result<(), PasswordError> {
         if password.len() > PASSWORD_BYTES_MAX { Err(PasswordError::TooLong) } else { Ok(()) }
     }
 

@@ -54,7 +54,7 @@ impl TokenExpiry {
     }
 
     /// Records that this member has applied the log up to `index`.
-    pub fn mark_applied(&self, index: u64, now: Instant) {
+    pub(crate) fn mark_applied(&self, index: u64, now: Instant) {
         let mut state = self.state.lock();
         // Of the marks that are old enough, only the newest is needed.
         while state.marks.get(1).is_some_and(|(marked, _)| *marked + self.expires_after <= now) {
@@ -64,7 +64,7 @@ impl TokenExpiry {
     }
 
     /// Returns the last index whose tokens have expired, or 0.
-    pub fn expired_index(&self, now: Instant) -> u64 {
+    pub(crate) fn expired_index(&self, now: Instant) -> u64 {
         self.expired_in(&self.state.lock(), now)
     }
 
@@ -75,7 +75,7 @@ impl TokenExpiry {
 
     /// Returns whether a token is still valid that log entry `renewed` issued or last renewed. If it
     /// is, records that it is in use.
-    pub fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
+    pub(crate) fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
         let mut state = self.state.lock();
         if renewed <= self.expired_in(&state, now) {
             return false;

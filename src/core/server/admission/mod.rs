@@ -4,7 +4,7 @@
 //! - [`response_budget`] limits the memory of responses that clients have not read yet.
 //! - [`pinned_records`] lets a large range be read in parts, so that it needs little of that memory.
 
-pub mod pinned_records;
-pub mod response_budget;
-pub mod write_admission;
-pub mod write_cost;
+pub(crate) mod pinned_records;
+pub(crate) mod response_budget;
+pub(crate) mod write_admission;
+pub(crate) mod write_cost;

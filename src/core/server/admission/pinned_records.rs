@@ -11,7 +11,7 @@ use quorate_storage::{
 
 /// The records of a range that are still to be read. They stay readable although history is
 /// compacted, until [`Self::release`].
-pub struct PinnedRecords {
+pub(crate) struct PinnedRecords {
     store: Arc<MvccStore>,
     /// The main revision of the range.
     main: i64,
@@ -22,7 +22,7 @@ pub struct PinnedRecords {
 
 impl PinnedRecords {
     /// Pins main revision `main`, at which the records were found.
-    pub fn new(store: &Arc<MvccStore>, sweep: &Arc<SweepProgress>, main: i64, revisions: Vec<Revision>) -> Self {
+    pub(crate) fn new(store: &Arc<MvccStore>, sweep: &Arc<SweepProgress>, main: i64, revisions: Vec<Revision>) -> Self {
         // Pinned before the check. So the sweep of a compaction that the check does not see respects
         // the pin.
         let pin = Some(sweep.pin(main)).filter(|_| main >= store.compact_revision());
@@ -30,21 +30,21 @@ impl PinnedRecords {
     }
 
     /// Approximate memory in bytes.
-    pub fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.revisions.len() * size_of::<Revision>()
     }
 
     /// The number of records.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.revisions.len()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.revisions.len() == 0
     }
 
     /// Allows sweeps to delete the records. They remain readable until the next compaction.
-    pub fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         self.pin = None;
     }
 
@@ -57,7 +57,7 @@ impl PinnedRecords {
     ///
     /// # Errors
     /// If the disk can't be read or is damaged.
-    pub fn next_part(&mut self, records_max: usize, bytes_max: usize) -> Result<Option<KvList>> {
+    pub(crate) fn next_part(&mut self, records_max: usize, bytes_max: usize) -> Result<Option<KvList>> {
         let wanted = self.revisions.as_slice();
         let wanted = &wanted[..wanted.len().min(records_max)];
         let read = View::new(self.store.backend().state(), self.main).copy_records(wanted, bytes_max);

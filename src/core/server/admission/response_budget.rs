@@ -87,7 +87,7 @@ impl ResponseBudget {
     }
 
     /// Responses above this size need a [`Reservation`].
-    pub fn large_bytes(&self) -> usize {
+    pub(crate) fn large_bytes(&self) -> usize {
         self.bytes_max / LARGE_PART
     }
 
@@ -110,22 +110,22 @@ impl ResponseBudget {
     }
 
     /// Whether a short read may use the reserve. It is for connections that read their responses.
-    pub fn has_reserve_for(&self, unread_bytes: usize) -> bool {
+    pub(crate) fn has_reserve_for(&self, unread_bytes: usize) -> bool {
         unread_bytes < UNREAD_BYTES_FOR_RESERVE && self.unread() < self.bytes_max / 4 * 3
     }
 
     /// Waits until a short read may start.
-    pub async fn wait_for_short_read(&self) {
+    pub(crate) async fn wait_for_short_read(&self) {
         self.wait_below(self.bytes_max / 2).await;
     }
 
     /// Waits until a long response may be built.
-    pub async fn wait_for_long_response(&self) {
+    pub(crate) async fn wait_for_long_response(&self) {
         self.wait_below(self.bytes_max / 4).await;
     }
 
     /// Waits until a long read of this connection may start. It holds the turn until it has ended.
-    pub async fn wait_for_long_read(&self, share: Option<&ReadShare>) -> ReadTurn {
+    pub(crate) async fn wait_for_long_read(&self, share: Option<&ReadShare>) -> ReadTurn {
         let turn = self.wait_for_part(share).await;
         self.wait_for_long_response().await;
         turn
@@ -133,7 +133,7 @@ impl ResponseBudget {
 
     /// Waits until the next part of a response may be read. It has begun, so it must not wait for
     /// memory. Instead, its parts become smaller; see [`Self::part_bytes`].
-    pub async fn wait_for_part(&self, share: Option<&ReadShare>) -> ReadTurn {
+    pub(crate) async fn wait_for_part(&self, share: Option<&ReadShare>) -> ReadTurn {
         let of_connection = match share {
             Some(share) => Some(turn_of(&share.long_reads).await),
             None => None,
@@ -143,7 +143,7 @@ impl ResponseBudget {
     }
 
     /// Returns the largest size for a part of a response, depending on the free memory.
-    pub fn part_bytes(&self) -> usize {
+    pub(crate) fn part_bytes(&self) -> usize {
         (self.bytes_max / 4).saturating_sub(self.unread()) / PARTS_MIN
     }
 
@@ -160,19 +160,19 @@ impl ResponseBudget {
 
     /// Limits what one write may read for its response. Writes are applied in order and cannot
     /// wait, so they get what is left of the budget, and always a minimum.
-    pub fn effort_for_write(&self) -> RangeBudget {
+    pub(crate) fn effort_for_write(&self) -> RangeBudget {
         let left = (self.bytes_max / 2).saturating_sub(self.unread()).max(limits::WRITE_RESPONSE_BYTES_GUARANTEED);
         RangeBudget { keys_max: limits::WRITE_TXN_KEYS_MAX, bytes_max: left.min(limits::TXN_RESPONSE_BYTES_MAX) }
     }
 
     /// Charges a response, or a part of one, until the result is dropped.
-    pub fn charge(self: &Arc<Self>, bytes: usize) -> BudgetCharge {
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> BudgetCharge {
         self.unread.fetch_add(bytes, Ordering::Relaxed);
         BudgetCharge { budget: Arc::clone(self), bytes }
     }
 
     /// Returns an empty reservation for a read whose size is unknown.
-    pub fn reservation(self: &Arc<Self>) -> Reservation {
+    pub(crate) fn reservation(self: &Arc<Self>) -> Reservation {
         Reservation { budget: Arc::clone(self), turn: None, large_turn: None, permits: 0, reserved: None }
     }
 }
@@ -193,7 +193,7 @@ impl Default for ReadShare {
 }
 
 /// Permission for a long read to run, until this is dropped.
-pub struct ReadTurn {
+pub(crate) struct ReadTurn {
     _permits: (Option<OwnedSemaphorePermit>, OwnedSemaphorePermit),
 }
 
@@ -218,7 +218,7 @@ impl Drop for BudgetCharge {
 }
 
 /// The turn of a read, and the memory of its response if that is large.
-pub struct Reservation {
+pub(crate) struct Reservation {
     budget: Arc<ResponseBudget>,
     turn: Option<ReadTurn>,
     large_turn: Option<OwnedSemaphorePermit>,
@@ -229,23 +229,23 @@ pub struct Reservation {
 
 impl Reservation {
     /// Whether the read needs a turn for long reads before it starts.
-    pub fn needs_turn(&self) -> bool {
+    pub(crate) fn needs_turn(&self) -> bool {
         self.large_turn.is_none()
     }
 
     /// Begins a long read.
-    pub fn begin(&mut self, turn: ReadTurn) {
+    pub(crate) fn begin(&mut self, turn: ReadTurn) {
         self.turn = Some(turn);
     }
 
     /// Ends the turn. Reserved memory is kept.
-    pub fn end_turn(&mut self) {
+    pub(crate) fn end_turn(&mut self) {
         (self.turn, self.large_turn) = (None, None);
     }
 
     /// Checks whether a read may continue with a result of this size. If not, the caller must
     /// [`Self::wait`] and repeat the read.
-    pub fn admit(&mut self, size: ResultSize) -> bool {
+    pub(crate) fn admit(&mut self, size: ResultSize) -> bool {
         match size {
             ResultSize::AtLeast(bytes) if bytes <= self.budget.large_bytes() => true,
             ResultSize::AtLeast(_) | ResultSize::ManyKeys => self.take_large_turn(),
@@ -265,7 +265,7 @@ impl Reservation {
     }
 
     /// Reserves memory for a response of this size, if it is large. Returns `false` if there is none.
-    pub fn try_reserve(&mut self, bytes: usize) -> bool {
+    pub(crate) fn try_reserve(&mut self, bytes: usize) -> bool {
         if bytes <= self.budget.large_bytes() {
             return true;
         }
@@ -280,13 +280,13 @@ impl Reservation {
     }
 
     /// Whether the read was refused because there was no memory for its response.
-    pub fn needs_memory(&self) -> bool {
+    pub(crate) fn needs_memory(&self) -> bool {
         self.permits > 0 && self.reserved.is_none()
     }
 
     /// Waits for what [`Self::admit`] did not get: memory, and a little more in case that the response
     /// has grown, and a turn for large reads. One read of each connection waits for them at a time.
-    pub async fn wait(&mut self, share: Option<&ReadShare>) {
+    pub(crate) async fn wait(&mut self, share: Option<&ReadShare>) {
         self.end_turn();
         let _place = match share {
             Some(share) => Some(share.large_wait.acquire().await.expect("the semaphore is never closed")),
@@ -302,7 +302,7 @@ impl Reservation {
     }
 
     /// Holds the reservation until `data` is dropped.
-    pub fn hold(mut self, data: Bytes) -> Bytes {
+    pub(crate) fn hold(mut self, data: Bytes) -> Bytes {
         let Some(reserved) = &mut self.reserved else { return data };
         // What the response did not need is free for others.
         drop(reserved.split(reserved.num_permits().saturating_sub(data.len().div_ceil(BYTES_PER_PERMIT))));

@@ -30,11 +30,11 @@ use super::write_cost::WriteCost;
 use crate::{clock::Clock, server::Unavailable};
 
 /// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
-pub const CAPACITY: usize = 8192;
+pub(crate) const CAPACITY: usize = 8192;
 /// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1 KiB.
 const WAITING_KIB_MAX: usize = 256 * 1024;
 /// How long a write waits in a long queue.
-pub const WAIT_MAX: Duration = Duration::from_secs(1);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(1);
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
@@ -70,7 +70,7 @@ impl WriteQueue {
 }
 
 /// A write's part of the capacity.
-pub type WritePermit = OwnedSemaphorePermit;
+pub(crate) type WritePermit = OwnedSemaphorePermit;
 
 impl Default for WriteAdmission {
     fn default() -> Self {

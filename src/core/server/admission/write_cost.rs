@@ -32,7 +32,7 @@ pub struct WriteCost {
 }
 
 /// Returns the cost of a command. `None` if it has priority and never waits.
-pub fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost> {
+pub(crate) fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost> {
     let mut reads = StoreReads::default();
     let operations = match command {
         Command::Put(put) => reads.add_put(put),

@@ -35,7 +35,7 @@ const OVERLAY_BYTES_MAX: usize = 512 * 1024 * 1024;
 const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
 
 /// Installs the received snapshot of this index and opens it.
-pub type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> + Send>;
+pub(crate) type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> + Send>;
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {

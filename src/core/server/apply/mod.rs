@@ -3,5 +3,5 @@
 //! - [`apply_loop`] is the thread. It delivers the outcomes to requests and the changes to watchers.
 //! - [`apply_progress`] lets requests wait until an index is applied.
 
-pub mod apply_loop;
-pub mod apply_progress;
+pub(crate) mod apply_loop;
+pub(crate) mod apply_progress;

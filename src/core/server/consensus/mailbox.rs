@@ -103,7 +103,7 @@ pub(crate) enum Control {
 
 impl Inbox {
     /// Removes all items and keeps the memory.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.proposal_ids.clear();
         self.proposals.clear();
         self.changes.clear();
@@ -148,7 +148,7 @@ pub(crate) enum MailboxError {
 }
 
 impl Mailbox {
-    pub fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), MailboxError> {
+    pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), MailboxError> {
         self.put(|inbox| {
             if inbox.proposals.len() >= PROPOSALS_MAX || inbox.proposal_bytes + data.len() > PROPOSAL_BYTES_MAX {
                 return Err(MailboxError::Full);
@@ -160,7 +160,7 @@ impl Mailbox {
         })
     }
 
-    pub fn queue_change(&self, change: ProposedChange) -> Result<(), MailboxError> {
+    pub(crate) fn queue_change(&self, change: ProposedChange) -> Result<(), MailboxError> {
         self.put(|inbox| {
             if inbox.changes.len() >= CHANGES_MAX {
                 return Err(MailboxError::Full);
@@ -170,7 +170,7 @@ impl Mailbox {
         })
     }
 
-    pub fn read(&self, waiter: ReadWaiter) -> Result<(), MailboxError> {
+    pub(crate) fn read(&self, waiter: ReadWaiter) -> Result<(), MailboxError> {
         self.put(|inbox| {
             if inbox.reads.len() >= READS_MAX {
                 return Err(MailboxError::Full);
@@ -181,7 +181,7 @@ impl Mailbox {
     }
 
     /// Adds the messages that fit and drops the others.
-    pub fn deliver(&self, messages: Vec<wire::Message>) {
+    pub(crate) fn deliver(&self, messages: Vec<wire::Message>) {
         // Messages to a closed mailbox are lost, which raft tolerates.
         let _ = self.put(|inbox| {
             for message in messages {
@@ -205,7 +205,7 @@ impl Mailbox {
     }
 
     /// Returns whether the message was added.
-    pub fn deliver_snapshot(&self, message: wire::Message) -> bool {
+    pub(crate) fn deliver_snapshot(&self, message: wire::Message) -> bool {
         let put = self.put(|inbox| {
             if inbox.messages.len() >= MESSAGES_MAX {
                 return Err(MailboxError::Full);
@@ -216,7 +216,7 @@ impl Mailbox {
         put.is_ok()
     }
 
-    pub fn control(&self, control: Control) {
+    pub(crate) fn control(&self, control: Control) {
         // A closed mailbox needs no control items.
         let _ = self.put(|inbox| {
             let again = matches!(control, Control::Unreachable(member)
@@ -228,14 +228,14 @@ impl Mailbox {
         });
     }
 
-    pub fn stop(&self, transfer: bool) {
+    pub(crate) fn stop(&self, transfer: bool) {
         let _ = self.put(|inbox| {
             inbox.stop = Some(transfer);
             Ok(())
         });
     }
 
-    pub fn applied(&self, index: u64) {
+    pub(crate) fn applied(&self, index: u64) {
         let mut shared = self.shared.lock();
         shared.inbox.applied = shared.inbox.applied.max(index);
         if shared.wake_on_applied && shared.asleep {
@@ -245,7 +245,7 @@ impl Mailbox {
         }
     }
 
-    pub fn flushed(&self, state: AppliedState) {
+    pub(crate) fn flushed(&self, state: AppliedState) {
         self.shared.lock().inbox.flushed = Some(state);
     }
 
@@ -265,7 +265,7 @@ impl Mailbox {
 
     /// Waits for an item until `deadline` and moves everything into `taken`, which must be empty.
     /// With `wake_on_applied`, progress of the apply thread also ends the wait.
-    pub fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on_applied: bool) {
+    pub(crate) fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on_applied: bool) {
         let mut shared = self.shared.lock();
         shared.wake_on_applied = wake_on_applied;
         let applied_counts = wake_on_applied && shared.inbox.applied > 0;
@@ -282,18 +282,18 @@ impl Mailbox {
     }
 
     /// Moves everything into `taken`, which must be empty, without waiting.
-    pub fn take_now(&self, taken: &mut Inbox) {
+    pub(crate) fn take_now(&self, taken: &mut Inbox) {
         std::mem::swap(&mut self.shared.lock().inbox, taken);
     }
 
     /// Whether there is an item that would wake the loop.
-    pub fn has_work(&self, wake_on_applied: bool) -> bool {
+    pub(crate) fn has_work(&self, wake_on_applied: bool) -> bool {
         let inbox = &self.shared.lock().inbox;
         inbox.wants_attention() || (wake_on_applied && inbox.applied > 0)
     }
 
     /// Refuses further items and returns the remaining ones.
-    pub fn close(&self) -> Inbox {
+    pub(crate) fn close(&self) -> Inbox {
         let mut shared = self.shared.lock();
         shared.closed = true;
         std::mem::take(&mut shared.inbox)

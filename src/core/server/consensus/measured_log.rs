@@ -6,13 +6,13 @@ use crate::server::{metrics::Metrics, now};
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 
 /// Forwards all calls to the log. Each write is one sync, so its time is reported as the sync time.
-pub struct MeasuredLog {
+pub(crate) struct MeasuredLog {
     log: Arc<dyn LogStore>,
     metrics: Arc<Metrics>,
 }
 
 impl MeasuredLog {
-    pub fn new(log: Arc<dyn LogStore>, metrics: Arc<Metrics>) -> Self {
+    pub(crate) fn new(log: Arc<dyn LogStore>, metrics: Arc<Metrics>) -> Self {
         Self { log, metrics }
     }
 }

@@ -5,11 +5,11 @@
 //! - [`pending_requests`] has the requests that wait for the outcome of their proposal.
 //! - [`measured_log`] measures how long writes to the Raft log take.
 
-pub mod mailbox;
-pub mod measured_log;
-pub mod node_handle;
-pub mod node_loop;
+pub(crate) mod mailbox;
+pub(crate) mod measured_log;
+pub(crate) mod node_handle;
+pub(crate) mod node_loop;
 #[cfg(test)]
 mod node_loop_tests;
-pub mod peer_handler;
-pub mod pending_requests;
+pub(crate) mod peer_handler;
+pub(crate) mod pending_requests;

@@ -72,7 +72,7 @@ pub(crate) struct PublishedStatus {
 impl PublishedStatus {
     /// Must be called before any effect of `status` leaves this member. So an acknowledged write is
     /// never above the published commit index.
-    pub fn update(&self, status: &Status, is_alone: bool) {
+    pub(crate) fn update(&self, status: &Status, is_alone: bool) {
         let lone = if status.decides_alone { status.committed } else { 0 };
         self.lone_read_index.store(lone, Ordering::Release);
         self.committed.store(status.committed, Ordering::Release);
@@ -97,7 +97,7 @@ pub struct NodeHandle {
 #[cfg(test)]
 impl NodeHandle {
     /// A handle without a node loop.
-    pub fn disconnected() -> Self {
+    pub(crate) fn disconnected() -> Self {
         let (_, leadership) = watch::channel(Leadership::default());
         Self { mailbox: Arc::default(), published: Arc::default(), leadership }
     }
@@ -109,18 +109,18 @@ impl NodeHandle {
     /// `Wiring::dropped` is called with `id` if no leader accepts the proposal within the request
     /// timeout. An accepted proposal can still be lost with its leader, so the caller needs
     /// its own deadline.
-    pub fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), Unavailable> {
+    pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), Unavailable> {
         self.mailbox.queue_proposal(id, data).map_err(Unavailable::from)
     }
 
     /// Queues a membership change; `id` as in [`Self::queue_proposal`]. It waits until earlier changes are
     /// applied.
-    pub fn queue_change(&self, id: u64, change: MembershipChange, context: Bytes) -> Result<(), Unavailable> {
+    pub(crate) fn queue_change(&self, id: u64, change: MembershipChange, context: Bytes) -> Result<(), Unavailable> {
         self.mailbox.queue_change(ProposedChange { id, change, context }).map_err(Unavailable::from)
     }
 
     /// How far the other members are. `None` if this member does not lead or is stopping.
-    pub async fn followers(&self) -> Option<Followers> {
+    pub(crate) async fn followers(&self) -> Option<Followers> {
         let (reply, answer) = oneshot::channel();
         self.mailbox.control(Control::Followers(reply));
         answer.await.ok().flatten()
@@ -151,7 +151,7 @@ impl NodeHandle {
     }
 
     /// Transfers leadership, if this member leads, to the member that can take over soonest.
-    pub fn hand_over(&self) {
+    pub(crate) fn hand_over(&self) {
         self.mailbox.control(Control::HandOver);
     }
 
@@ -164,7 +164,7 @@ impl NodeHandle {
     /// Delivers the message of a received snapshot. `false` if the queue is full or closed: then
     /// the snapshot will not be installed. Otherwise it is either installed or refused later.
     #[must_use]
-    pub fn deliver_snapshot(&self, message: wire::Message) -> bool {
+    pub(crate) fn deliver_snapshot(&self, message: wire::Message) -> bool {
         self.mailbox.deliver_snapshot(message)
     }
 
@@ -211,7 +211,7 @@ impl NodeHandle {
     }
 
     /// The current leadership. The receiver can wait for changes.
-    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+    pub(crate) fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
     }
 

@@ -18,7 +18,7 @@ use crate::server::{
 use quorate_state::{apply::Reply, refusal::Refusal};
 
 /// The outcome of a request.
-pub type Outcome = Result<Result<Reply, Refusal>, Unavailable>;
+pub(crate) type Outcome = Result<Result<Reply, Refusal>, Unavailable>;
 
 /// What a waiting request receives.
 pub struct Delivery {
@@ -108,12 +108,12 @@ impl PendingRequests {
 
     /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader, and
     /// must not block new writes until they time out.
-    pub fn leader_changed(&self) {
+    pub(crate) fn leader_changed(&self) {
         self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
     }
 
     /// Ends requests whose deadline has passed.
-    pub fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
+    pub(crate) fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
         let mut late = Vec::new();
         let mut queue = self.queue.lock();
         while queue.slots.front().is_some_and(|slot| slot.as_ref().is_none_or(|waiter| waiter.deadline <= now)) {

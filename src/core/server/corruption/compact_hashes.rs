@@ -141,7 +141,7 @@ impl CompactHashes {
     }
 
     /// Like [`Self::get`], but only for a hash of all data.
-    pub async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
+    pub(crate) async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
         self.get(revision).await.filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)
     }
 

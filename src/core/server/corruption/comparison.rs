@@ -15,7 +15,7 @@ const REVISIONS_AT_START: i64 = 1000;
 const AT_START_WITHIN: Duration = Duration::from_millis(500);
 
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
-pub fn exclusion(server: &ServerHandle) -> Option<String> {
+pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
     let (alarms, own) = (server.state().alarms.read(), server.identity().member_id);
     let reason = if alarms.has(AlarmKind::RepairRequested, own) {
         "an operator has requested a repair"
@@ -27,7 +27,7 @@ pub fn exclusion(server: &ServerHandle) -> Option<String> {
 }
 
 /// Whether the connected voters are a quorum without `member`.
-pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+pub(crate) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
     let voters: Vec<_> = server.members().iter().filter(|known| !known.is_learner).map(|voter| voter.id).collect();
     let is_connected = |id| id == server.identity().member_id || server.transport().active_since(id).is_some();
     voters.iter().filter(|id| **id != member && is_connected(**id)).count() >= quorum(voters.len())
@@ -35,7 +35,7 @@ pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
 
 /// Compares members.
 #[derive(Clone)]
-pub struct Comparison {
+pub(crate) struct Comparison {
     pub server: ServerHandle,
     pub link: Arc<dyn HashLink>,
 }
@@ -60,7 +60,7 @@ struct Answer {
 
 impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it differs.
-    pub async fn at_start(&self) -> Option<String> {
+    pub(crate) async fn at_start(&self) -> Option<String> {
         let scope = self.changes_after(self.server.store().current_revision() - REVISIONS_AT_START);
         match self.server.clock().timeout(AT_START_WITHIN, self.compare(scope)).await {
             Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity().member_id) => {
@@ -73,13 +73,13 @@ impl Comparison {
     }
 
     /// Compares all data. Returns whether a quorum has the same as this member.
-    pub async fn is_confirmed(&self) -> bool {
+    pub(crate) async fn is_confirmed(&self) -> bool {
         let verdict = self.compare(HashScope::History(self.server.store().current_revision())).await;
         matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity().member_id))
     }
 
     /// Compares new changes and compactions while this member leads. It never returns.
-    pub async fn run_incremental(self, interval: Duration) {
+    pub(crate) async fn run_incremental(self, interval: Duration) {
         let store = self.server.store();
         let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
         let mut previous = checked;
@@ -102,7 +102,7 @@ impl Comparison {
     }
 
     /// Compares all data while this member leads. It never returns.
-    pub async fn run_full(self, interval: Duration) {
+    pub(crate) async fn run_full(self, interval: Duration) {
         tracing::info!(?interval, "enabled corruption checking");
         loop {
             self.server.clock().sleep(interval).await;

@@ -16,7 +16,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// `FailedPrecondition` if this member does not have these revisions any more.
-    pub async fn hash_here(&self, scope: HashScope) -> Result<HashReply, Status> {
+    pub(crate) async fn hash_here(&self, scope: HashScope) -> Result<HashReply, Status> {
         self.linearizable().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let found = match scope {
             HashScope::History(revision) => self.hash_history(revision).await.map(|kv| Some((kv.hash, kv.compact_revision)))?,

@@ -22,7 +22,7 @@ const COMPARISONS_MAX: u32 = 30;
 
 /// Why this member must not serve clients.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CorruptionError {
+pub(crate) enum CorruptionError {
     #[error(
         "found data inconsistency with peers: at revision {revision} the hash is {own} here and {other} on member {member:x}. Compare all \
          members with 'quorate endpoint hashkv --cluster', and replace those that differ from the majority: 'quorate member replace'"
@@ -36,7 +36,7 @@ pub enum CorruptionError {
 ///
 /// # Errors
 /// [`CorruptionError`] at the first difference.
-pub async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Result<(), CorruptionError> {
+pub(crate) async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Result<(), CorruptionError> {
     let own_id = server.identity().member_id;
     let others: Vec<u64> = server.state().members.read().iter().map(|member| member.id).filter(|id| *id != own_id).collect();
     let mut own = own_hash(server).await?;

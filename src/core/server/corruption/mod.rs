@@ -9,14 +9,15 @@
 //! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs` continues
 //! from there.
 
-pub mod compact_hashes;
+pub(crate) mod compact_hashes;
 mod comparison;
 mod hashes;
 mod initial_check;
 mod scrub;
 
-pub use comparison::{Comparison, exclusion, has_quorum_without};
-pub use initial_check::check_corruption;
-pub use scrub::spawn_scrubber;
+pub(crate) use comparison::Comparison;
+pub(crate) use comparison::{exclusion, has_quorum_without};
+pub(crate) use initial_check::check_corruption;
+pub(crate) use scrub::spawn_scrubber;
 
 use super::ServerHandle;

@@ -28,7 +28,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const PAUSE_AFTER_PAGES_MAX: Duration = Duration::from_secs(20);
 
 /// Starts the thread. It pauses for `interval` before each pass, and ends when the log is closed.
-pub fn spawn_scrubber(server: ServerHandle, log: &Arc<dyn LogStore>, interval: Duration) -> io::Result<()> {
+pub(crate) fn spawn_scrubber(server: ServerHandle, log: &Arc<dyn LogStore>, interval: Duration) -> io::Result<()> {
     let scrubber = Scrubber { server, log: Arc::downgrade(log), runtime: Handle::current() };
     spawn_background("scrub", move || {
         while scrubber.log.strong_count() > 0 {

@@ -18,7 +18,7 @@ const SAMPLES_PER_INTERVAL: u32 = 10;
 /// By time, as in etcd 3.7: the revision is sampled every `min(period, 1 h) / 10`. The first
 /// compaction happens after `period`, the next ones every `min(period, 1 h)`. Each compacts to the
 /// revision sampled `period` ago.
-pub async fn run_auto_compaction(server: ServerHandle, mode: AutoCompaction) {
+pub(crate) async fn run_auto_compaction(server: ServerHandle, mode: AutoCompaction) {
     match mode {
         AutoCompaction::Periodic(period) => by_time(server, period).await,
         AutoCompaction::Revision(keep) => by_revision(server, keep).await,

@@ -9,7 +9,7 @@ use crate::server::BackendFiles;
 use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
-pub const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
+pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
 
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]

@@ -125,7 +125,7 @@ impl FlushSignal {
     }
 
     /// Flushes the entries up to an applied index, and waits until they are on disk.
-    pub async fn flush_until(&self, index: u64) {
+    pub(crate) async fn flush_until(&self, index: u64) {
         if self.shared.flushed.index() < index && self.wake.is_empty() {
             self.now();
         }
@@ -133,7 +133,7 @@ impl FlushSignal {
     }
 
     /// Bytes that new data may take on the disk, as of the last flush.
-    pub fn usable_bytes(&self) -> u64 {
+    pub(crate) fn usable_bytes(&self) -> u64 {
         self.shared.usable.load(Ordering::Relaxed)
     }
 
@@ -155,7 +155,7 @@ impl FlushSignal {
     }
 
     /// Whether a generation of this size must be closed.
-    pub fn wants(&self, bytes: usize, changes: usize) -> bool {
+    pub(crate) fn wants(&self, bytes: usize, changes: usize) -> bool {
         bytes >= BYTES_PER_FLUSH || changes >= CHANGES_PER_FLUSH
     }
 
@@ -174,11 +174,11 @@ impl FlushSignal {
     }
 
     /// Bytes on disk as of the last flush.
-    pub fn disk_sizes(&self) -> Sizes {
+    pub(crate) fn disk_sizes(&self) -> Sizes {
         Sizes { allocated: self.shared.allocated.load(Ordering::Relaxed), in_use: self.shared.in_use.load(Ordering::Relaxed) }
     }
 
-    pub fn set_disk_sizes(&self, sizes: Sizes) {
+    pub(crate) fn set_disk_sizes(&self, sizes: Sizes) {
         self.shared.allocated.store(sizes.allocated, Ordering::Relaxed);
         self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
     }

@@ -6,9 +6,9 @@
 //! - [`space`] decides whether new data fits the space quota and the disk.
 //! - [`snapshots`] reads the state for another member, and installs a received snapshot.
 
-pub mod auto_compaction;
-pub mod defragmentation;
-pub mod flusher;
-pub mod snapshots;
-pub mod space;
-pub mod sweep_progress;
+pub(crate) mod auto_compaction;
+pub(crate) mod defragmentation;
+pub(crate) mod flusher;
+pub(crate) mod snapshots;
+pub(crate) mod space;
+pub(crate) mod sweep_progress;

@@ -271,7 +271,7 @@ impl ReceivedSnapshots {
     }
 
     /// Deletes the snapshot of this index, which raft refused.
-    pub fn discard(&self, index: u64) {
+    pub(crate) fn discard(&self, index: u64) {
         let mut slot = self.slot.lock();
         if let Slot::Ready(ready) = &*slot
             && ready.index == index

@@ -25,7 +25,7 @@ const DISK_BYTES_PER_BYTE: u64 = 3;
 
 /// Whether there is space for a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Space {
+pub(crate) enum Space {
     Enough,
     /// It depends on the size that the changes in memory will have on disk.
     UnknownUntilFlush,
@@ -35,7 +35,7 @@ pub enum Space {
 
 impl ServerHandle {
     /// Checks the space for a write of this size. `uncounted` bytes in use do not count for the quota.
-    pub fn space_for(&self, cost: usize, uncounted: usize) -> Space {
+    pub(crate) fn space_for(&self, cost: usize, uncounted: usize) -> Space {
         if cost == 0 {
             return Space::Enough;
         }
@@ -54,7 +54,7 @@ impl ServerHandle {
     }
 
     /// The part of the quota that is in use.
-    pub fn quota_used(&self) -> f64 {
+    pub(crate) fn quota_used(&self) -> f64 {
         self.flush().disk_sizes().in_use as f64 / self.quota() as f64
     }
 
@@ -62,7 +62,7 @@ impl ServerHandle {
     ///
     /// A compaction keeps the deletes of its revision until the next one, which needs a new revision. If
     /// they counted, a store in which everything was deleted could stay full for ever.
-    pub async fn uncounted_bytes(&self) -> Result<usize, BackendError> {
+    pub(crate) async fn uncounted_bytes(&self) -> Result<usize, BackendError> {
         let store = self.store().clone();
         // The task is cancelled only when the member stops.
         let estimate = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(0))?;
@@ -75,7 +75,7 @@ impl ServerHandle {
 }
 
 /// Logs a warning every few minutes while space is short. It never returns.
-pub async fn run_space_warnings(server: ServerHandle) {
+pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock().sleep(CHECK_INTERVAL).await;
         let (in_use, usable) = (server.flush().disk_sizes().in_use, server.flush().usable_bytes());
@@ -95,7 +95,7 @@ pub async fn run_space_warnings(server: ServerHandle) {
 }
 
 /// Disarms this member's NOSPACE alarm when there is space again. It returns only after a fault.
-pub async fn run_nospace_recovery(server: ServerHandle) {
+pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
     let (mut raised_for, mut defragmented) = (Duration::ZERO, None);
     loop {
         server.clock().sleep(CHECK_INTERVAL).await;

@@ -97,7 +97,7 @@ impl SweepProgress {
 
     /// Ends all pins. Must be called before a received snapshot replaces the state, which may lack
     /// the pinned revisions.
-    pub fn end_pins(&self) {
+    pub(crate) fn end_pins(&self) {
         self.sweep.lock().replaced += 1;
     }
 
@@ -157,7 +157,7 @@ impl SweepProgress {
     }
 
     /// Like [`Self::reached`], but also waits for what is pinned.
-    pub async fn completed(&self, revision: i64) {
+    pub(crate) async fn completed(&self, revision: i64) {
         self.wait_until(|sweep| sweep.swept >= revision).await;
     }
 

@@ -16,7 +16,7 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(300);
 const CHECKPOINTS_PER_ENTRY: usize = 1000;
 
 /// Writes checkpoints while this member leads.
-pub async fn run_lease_checkpoints(server: &ServerHandle) {
+pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
     if !server.limits().lease_checkpoints {
         return;
     }
@@ -54,7 +54,7 @@ async fn write_checkpoints(server: &ServerHandle) {
 }
 
 /// Clears checkpoints that were written after their lease had been renewed.
-pub async fn clear_outdated_checkpoints(server: &ServerHandle) {
+pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
     let ids = server.leases().take_outdated(CHECKPOINTS_PER_ENTRY);
     if ids.is_empty() {
         return;

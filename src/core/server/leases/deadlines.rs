@@ -14,26 +14,26 @@ const STALE_ENTRIES_MAX: usize = 1024;
 
 /// Deadlines of all leases, as durations since a fixed time of the caller's clock.
 #[derive(Debug, Default)]
-pub struct Deadlines {
+pub(crate) struct Deadlines {
     deadlines: HashMap<i64, Duration>,
     queue: BinaryHeap<Reverse<(Duration, i64)>>,
 }
 
 impl Deadlines {
     /// Removes everything. Called when this member stops being the leader.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.deadlines.clear();
         self.queue.clear();
     }
 
     /// Replaces all deadlines. This is much faster than setting them one by one.
-    pub fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
+    pub(crate) fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
         self.deadlines = leases.collect();
         self.queue = self.deadlines.iter().map(|(id, deadline)| Reverse((*deadline, *id))).collect();
     }
 
     /// Sets the deadline of a new or renewed lease.
-    pub fn set(&mut self, id: i64, deadline: Duration) {
+    pub(crate) fn set(&mut self, id: i64, deadline: Duration) {
         match self.deadlines.insert(id, deadline) {
             // The queue has an entry with an earlier time. The new deadline is found when that is
             // reached.
@@ -52,18 +52,18 @@ impl Deadlines {
     }
 
     /// Removes a lease.
-    pub fn remove(&mut self, id: i64) {
+    pub(crate) fn remove(&mut self, id: i64) {
         self.deadlines.remove(&id);
     }
 
     /// Returns the deadline of the lease, or `None` if there is no such lease.
-    pub fn get(&self, id: i64) -> Option<Duration> {
+    pub(crate) fn get(&self, id: i64) -> Option<Duration> {
         self.deadlines.get(&id).copied()
     }
 
     /// Returns leases that have expired at `now`, at most `limit`. Each is returned again at
     /// `retry`, unless it is removed by then.
-    pub fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {
+    pub(crate) fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {
         let mut due = Vec::new();
         let mut again = Vec::new();
         while due.len() < limit {

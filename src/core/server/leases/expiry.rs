@@ -45,7 +45,7 @@ const PROPOSALS_IN_FLIGHT: usize = 16;
 type InFlight = FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>;
 
 /// Expires leases while this member leads. It never returns.
-pub async fn run_lease_expiry(server: &ServerHandle) {
+pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
     let mut ticks = server.clock().ticker(CHECK_INTERVAL);
     let mut in_flight = InFlight::new();
     loop {
@@ -143,7 +143,7 @@ impl LeaseClock {
     }
 
     /// Records a change of leadership.
-    pub fn leadership(&self, term: u64, is_self: bool) {
+    pub(crate) fn leadership(&self, term: u64, is_self: bool) {
         let mut inner = self.inner.lock();
         if is_self && inner.leading.is_some_and(|(leading, _)| leading == term) {
             return;
@@ -154,7 +154,7 @@ impl LeaseClock {
 
     /// Removes the deadlines because a received snapshot replaced all leases. This never happens on
     /// a leader.
-    pub fn reload(&self) {
+    pub(crate) fn reload(&self) {
         self.inner.lock().clear();
     }
 
@@ -192,7 +192,7 @@ impl LeaseClock {
     }
 
     /// Waits until a lease is revoked, for at most 100 ms.
-    pub async fn wait_for_revocation(&self, clock: &Clock) {
+    pub(crate) async fn wait_for_revocation(&self, clock: &Clock) {
         // The time limit covers a revocation between the caller's check and this wait.
         let _ = clock.timeout(Duration::from_millis(100), self.revoked.notified()).await;
     }
@@ -226,7 +226,7 @@ impl LeaseClock {
     }
 
     /// Takes up to `limit` leases whose checkpoint must be cleared.
-    pub fn take_outdated(&self, limit: usize) -> Vec<i64> {
+    pub(crate) fn take_outdated(&self, limit: usize) -> Vec<i64> {
         let mut inner = self.inner.lock();
         let ids: Vec<_> = inner.outdated.iter().take(limit).copied().collect();
         ids.iter().for_each(|id| _ = inner.outdated.remove(id));
@@ -235,7 +235,7 @@ impl LeaseClock {
 
     /// Puts leases back that [`Self::take_outdated`] returned, because their checkpoint could not
     /// be cleared.
-    pub fn return_outdated(&self, ids: &[i64]) {
+    pub(crate) fn return_outdated(&self, ids: &[i64]) {
         if let Some(mut inner) = self.leading() {
             inner.outdated.extend(ids);
         }

@@ -5,7 +5,7 @@
 //! - [`checkpoints`]: replicates the remaining time of long leases for the next leader.
 //! - `deadlines`: the queue of deadlines.
 
-pub mod checkpoints;
+pub(crate) mod checkpoints;
 mod deadlines;
-pub mod expiry;
+pub(crate) mod expiry;
 mod renewals;

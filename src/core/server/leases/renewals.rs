@@ -22,7 +22,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// When leadership cannot be confirmed.
-    pub async fn renew_leases_here(&self, ids: &[i64]) -> Result<Option<Vec<i64>>, Unavailable> {
+    pub(crate) async fn renew_leases_here(&self, ids: &[i64]) -> Result<Option<Vec<i64>>, Unavailable> {
         if !self.leases().is_leading() {
             return Ok(None);
         }
@@ -75,7 +75,7 @@ impl ServerHandle {
     }
 
     /// Whether listing the keys of a lease takes too long for a thread that serves clients.
-    pub fn has_many_keys(&self, id: i64) -> bool {
+    pub(crate) fn has_many_keys(&self, id: i64) -> bool {
         const MANY_KEYS: usize = 2000;
         self.state().lessor.read().get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
     }
@@ -84,7 +84,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// When leadership cannot be confirmed.
-    pub async fn lease_time_left_here(&self, id: i64, keys: bool) -> Result<Option<LeaseTimeToLiveReply>, Unavailable> {
+    pub(crate) async fn lease_time_left_here(&self, id: i64, keys: bool) -> Result<Option<LeaseTimeToLiveReply>, Unavailable> {
         if !self.leases().is_leading() {
             return Ok(None);
         }

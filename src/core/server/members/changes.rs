@@ -74,7 +74,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// See [`ChangeError`].
-    pub async fn remove_member(&self, id: u64) -> Result<(), ChangeError> {
+    pub(crate) async fn remove_member(&self, id: u64) -> Result<(), ChangeError> {
         if self.limits().strict_reconfig {
             self.check_removal(id)?;
         }
@@ -144,7 +144,7 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
-    pub async fn promote_member_here(&self, id: u64) -> Result<(), ChangeError> {
+    pub(crate) async fn promote_member_here(&self, id: u64) -> Result<(), ChangeError> {
         let promoted = self.promote_learner(id).await;
         match promoted {
             Ok(()) => self.metrics().learner_promote_successes.inc(),

@@ -26,13 +26,13 @@ struct Conflicts {
 
 impl DirectoryConflicts {
     /// Records a connection to `member` on which both sides agree.
-    pub fn agrees(&self, member: u64) {
+    pub(crate) fn agrees(&self, member: u64) {
         self.0.lock().members.remove(&member);
     }
 
     /// Records a connection to `member` on which the sides disagree. Returns the reason if this
     /// member must now stop, once.
-    pub fn disagrees(&self, member: u64, knew_this_member: bool, own: u64, members: &Membership) -> Option<String> {
+    pub(crate) fn disagrees(&self, member: u64, knew_this_member: bool, own: u64, members: &Membership) -> Option<String> {
         let Conflicts { members: others, must_stop } = &mut *self.0.lock();
         others.insert(member, knew_this_member);
         let voters = members.voters().count();

@@ -5,7 +5,7 @@
 //! - [`removal`] decides when a removed member may stop.
 //! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
 
-pub mod changes;
-pub mod directory_conflicts;
-pub mod publishing;
-pub mod removal;
+pub(crate) mod changes;
+pub(crate) mod directory_conflicts;
+pub(crate) mod publishing;
+pub(crate) mod removal;

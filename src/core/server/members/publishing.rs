@@ -38,7 +38,7 @@ async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), 
 }
 
 /// Returns the origin of the cluster. If it has none yet, proposes `candidate`, a random number.
-pub async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
+pub(crate) async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
     loop {
         let origin = server.state().members.read().origin();
         if let Some(origin) = origin {

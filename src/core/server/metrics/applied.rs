@@ -10,7 +10,7 @@ use quorate_state::{
 
 /// The operations of one batch.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct AppliedCounts {
+pub(crate) struct AppliedCounts {
     puts: u64,
     deletes: u64,
     ranges: u64,
@@ -19,7 +19,7 @@ pub struct AppliedCounts {
 
 impl AppliedCounts {
     /// Counts the outcome of one entry.
-    pub fn outcome(&mut self, outcome: &Result<Reply, Refusal>) {
+    pub(crate) fn outcome(&mut self, outcome: &Result<Reply, Refusal>) {
         if let Ok(Reply::Op(reply) | Reply::OpTooLarge(reply)) = outcome {
             self.operation(reply);
         }
@@ -40,7 +40,7 @@ impl AppliedCounts {
     }
 
     /// Adds the batch to the metrics.
-    pub fn add_to(self, metrics: &Metrics, revisions: &[RevisionChanges], effects: &[Effect]) {
+    pub(crate) fn add_to(self, metrics: &Metrics, revisions: &[RevisionChanges], effects: &[Effect]) {
         let puts = revisions.iter().flat_map(|revision| &revision.changes).filter(|change| change.kind == ChangeKind::Put);
         metrics.put_size.add(puts.map(|put| put.record.len() as i64).sum());
         for (counter, count) in

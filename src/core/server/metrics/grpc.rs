@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
 
 /// Names of the gRPC codes, by number, as used in labels.
-pub const GRPC_CODES: [&str; 17] = [
+pub(crate) const GRPC_CODES: [&str; 17] = [
     "OK",
     "Canceled",
     "Unknown",
@@ -69,7 +69,7 @@ pub struct MethodMetrics {
 
 impl MethodMetrics {
     /// The counter for calls that ended with this code. Unknown codes count as `Unknown`.
-    pub fn handled(&self, code: usize) -> &IntCounter {
+    pub(crate) fn handled(&self, code: usize) -> &IntCounter {
         const UNKNOWN: usize = 2;
         self.handled.get(code).unwrap_or(&self.handled[UNKNOWN])
     }

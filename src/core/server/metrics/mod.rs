@@ -3,12 +3,12 @@
 //! One table defines the fields and registers them. An update is one relaxed atomic operation.
 //! Labelled metrics that are updated often are looked up once: see [`GrpcMetrics`].
 
-pub mod activity;
+pub(crate) mod activity;
 mod applied;
 mod grpc;
 mod peers;
 mod process;
-pub mod request_stages;
+pub(crate) mod request_stages;
 mod requests;
 mod snapshots;
 
@@ -20,10 +20,10 @@ use prometheus::{
     TextEncoder, exponential_buckets,
 };
 
-pub use applied::AppliedCounts;
-pub use grpc::{CallKind, GrpcMethod, GrpcMetrics, MethodMetrics};
+pub(crate) use applied::AppliedCounts;
+pub(crate) use grpc::{CallKind, GrpcMethod, GrpcMetrics, MethodMetrics};
 use process::ProcessMetrics;
-pub use process::fd_limit;
+pub(crate) use process::fd_limit;
 
 use crate::config::ServerConfig;
 
@@ -232,20 +232,20 @@ impl Metrics {
     }
 
     /// Reports the settings that `quorate doctor` compares with its measurements.
-    pub fn set_settings(&self, config: &ServerConfig) {
+    pub(crate) fn set_settings(&self, config: &ServerConfig) {
         self.heartbeat_interval.set(config.heartbeat_interval.as_secs_f64());
         self.election_timeout.set(config.election_timeout.as_secs_f64());
         self.directories.get_or_init(|| config.wal_dir.iter().chain([&config.data_dir]).cloned().collect());
     }
 
     /// Sets the label with the member's ID.
-    pub fn set_member_id(&self, id: u64) {
+    pub(crate) fn set_member_id(&self, id: u64) {
         self.id.reset();
         self.id.with_label_values(&[&format!("{id:x}")]).set(1);
     }
 
     /// Reports which of etcd's feature gates are in effect.
-    pub fn set_features(&self, config: &ServerConfig) {
+    pub(crate) fn set_features(&self, config: &ServerConfig) {
         for (name, is_on) in [
             ("CompactHashCheck", config.hash_check_interval.is_some()),
             ("InitialCorruptCheck", config.initial_corrupt_check),
@@ -258,7 +258,7 @@ impl Metrics {
     }
 
     /// Sets the cluster version, such as `3.7`, and removes the previous one.
-    pub fn set_cluster_version(&self, version: &str) {
+    pub(crate) fn set_cluster_version(&self, version: &str) {
         self.cluster_version.reset();
         self.cluster_version.with_label_values(&[version]).set(1);
     }

@@ -9,7 +9,7 @@ use rustix::{
 };
 
 /// Metrics of the process.
-pub struct ProcessMetrics {
+pub(crate) struct ProcessMetrics {
     cpu_seconds: Counter,
     resident_bytes: IntGauge,
     virtual_bytes: IntGauge,
@@ -65,7 +65,7 @@ impl ProcessMetrics {
 }
 
 /// Largest number of open file descriptors for this process.
-pub fn fd_limit() -> u64 {
+pub(crate) fn fd_limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 

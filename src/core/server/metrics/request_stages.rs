@@ -21,7 +21,7 @@ tokio::task_local! {
 
 /// A stage of a request. It lasts until the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub(crate) enum Stage {
     Receive,
     Check,
     Admission,
@@ -35,17 +35,17 @@ pub enum Stage {
 
 impl Stage {
     /// Begins this stage of the current request.
-    pub fn begin(self) {
+    pub(crate) fn begin(self) {
         self.began_at(clock::now());
     }
 
     /// Records that this stage of the current request began earlier, on another thread.
-    pub fn began_at(self, time: Instant) {
+    pub(crate) fn began_at(self, time: Instant) {
         // Fails outside of a request.
         let _ = CURRENT.try_with(|stages| stages.push(self, time));
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Receive => "receive request",
             Self::Check => "handle request",
@@ -62,11 +62,11 @@ impl Stage {
 
 /// The stages of one request with their start times. Clones share them.
 #[derive(Clone)]
-pub struct Stages(Arc<Mutex<Vec<(Stage, Instant)>>>);
+pub(crate) struct Stages(Arc<Mutex<Vec<(Stage, Instant)>>>);
 
 impl Stages {
     /// Creates the record of a request whose header arrived at `start`.
-    pub fn new(start: Instant) -> Self {
+    pub(crate) fn new(start: Instant) -> Self {
         // A write has seven stages.
         let mut stages = Vec::with_capacity(8);
         stages.push((Stage::Receive, start));
@@ -74,17 +74,17 @@ impl Stages {
     }
 
     /// The record of the current request, to continue it on another task.
-    pub fn current() -> Self {
+    pub(crate) fn current() -> Self {
         CURRENT.try_with(Self::clone).unwrap_or_else(|_| Self::new(clock::now()))
     }
 
     /// Runs `work` and records its stages.
-    pub fn record<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+    pub(crate) fn record<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(self, work)
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
-    pub fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
+    pub(crate) fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
         let stages = self.0.lock();
         let ends = stages.iter().skip(1).map(|(_, start)| *start).chain([end]);
         stages.iter().zip(ends).map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start))).collect()

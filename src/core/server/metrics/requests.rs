@@ -7,7 +7,7 @@ use crate::clock;
 
 /// Measures a request, or the read of a range, until it is dropped. It counts as failed unless
 /// [`Self::succeeded`] is called.
-pub struct RequestTimer<'a> {
+pub(crate) struct RequestTimer<'a> {
     metrics: &'a Metrics,
     /// `None` for the read of a range.
     kind: Option<&'static str>,
@@ -16,7 +16,7 @@ pub struct RequestTimer<'a> {
 }
 
 impl RequestTimer<'_> {
-    pub fn succeeded(mut self) {
+    pub(crate) fn succeeded(mut self) {
         self.succeeded = true;
     }
 }
@@ -33,12 +33,12 @@ impl Drop for RequestTimer<'_> {
 
 impl Metrics {
     /// Starts to measure a request of this kind, such as `Put`.
-    pub fn time_request(&self, kind: &'static str) -> RequestTimer<'_> {
+    pub(crate) fn time_request(&self, kind: &'static str) -> RequestTimer<'_> {
         RequestTimer { metrics: self, kind: Some(kind), start: clock::now(), succeeded: false }
     }
 
     /// Counts the read of a range, and starts to measure it.
-    pub fn time_range(&self) -> RequestTimer<'_> {
+    pub(crate) fn time_range(&self) -> RequestTimer<'_> {
         self.range.inc();
         RequestTimer { metrics: self, kind: None, start: clock::now(), succeeded: false }
     }
@@ -49,7 +49,7 @@ impl Metrics {
     }
 
     /// Counts a call by the API version that its client reports.
-    pub fn client_request(&self, is_unary: bool, version: Option<&str>) {
+    pub(crate) fn client_request(&self, is_unary: bool, version: Option<&str>) {
         // Other texts are not used as labels, or a client could create any number of series.
         let is_version = |text: &&str| matches!(text.as_bytes(), [b'3', b'.', b'0'..=b'9'] | [b'3', b'.', b'1', b'0'..=b'9']);
         let version = version.filter(is_version).unwrap_or("unknown");

@@ -5,7 +5,7 @@ use super::{super::super::peer::SnapshotTransferEvent, Metrics};
 impl Metrics {
     /// Counts the start or the end of a transfer with `member`. As in etcd, only successful
     /// transfers are timed.
-    pub fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
+    pub(crate) fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
         let member = format!("{member:x}");
         let label = &[member.as_str()];
         match moves {

@@ -11,16 +11,16 @@ use quorate_proto::etcdserverpb::{
 
 use super::{Command, Model};
 
-pub struct Draw(u64);
+pub(crate) struct Draw(u64);
 
 impl Draw {
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let mut draw = Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         (0..8).for_each(|_| _ = draw.below(2));
         draw
     }
 
-    pub fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
@@ -33,7 +33,7 @@ impl Draw {
 
     /// Short keys, binary keys, keys around LMDB's size limit, and long keys that differ early or
     /// late.
-    pub fn key(&mut self) -> Bytes {
+    pub(crate) fn key(&mut self) -> Bytes {
         let long = |tail: &[u8]| Bytes::from([&[b'k'; 497], tail].concat());
         match self.below(22) {
             0 => Bytes::from_static(b"a"),
@@ -60,7 +60,7 @@ impl Draw {
         }
     }
 
-    pub fn some_keys(&mut self) -> Vec<Bytes> {
+    pub(crate) fn some_keys(&mut self) -> Vec<Bytes> {
         (0..4).map(|_| self.key()).collect()
     }
 
@@ -144,7 +144,7 @@ impl Draw {
         }
     }
 
-    pub fn command(&mut self, model: &Model) -> Command {
+    pub(crate) fn command(&mut self, model: &Model) -> Command {
         match self.below(100) {
             0..=49 => Command::Put(self.put()),
             50..=61 => Command::DeleteRange(self.delete()),
@@ -159,7 +159,7 @@ impl Draw {
     }
 
     /// Mostly an existing revision; sometimes a compacted, future, zero or negative one.
-    pub fn revision(&mut self, model: &Model) -> i64 {
+    pub(crate) fn revision(&mut self, model: &Model) -> i64 {
         match self.below(10) {
             0 => 0,
             1 => -(self.below(3) as i64),
@@ -169,7 +169,7 @@ impl Draw {
         }
     }
 
-    pub fn range(&mut self) -> RangeRequest {
+    pub(crate) fn range(&mut self) -> RangeRequest {
         let all = self.chance(30);
         let (key, range_end) = (self.key(), self.range_end());
         let (key, range_end) = if all { (Bytes::from_static(b"\0"), Bytes::from_static(b"\0")) } else { (key, range_end) };

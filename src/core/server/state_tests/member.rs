@@ -12,7 +12,7 @@ use quorate_state::{
 use quorate_storage::backend::{Backend, Durable, Table};
 use quorate_verify::model::Model;
 
-pub struct TestMember {
+pub(crate) struct TestMember {
     disk: Arc<dyn Durable>,
     pub backend: Arc<Backend>,
     pub state: SharedState,
@@ -23,7 +23,7 @@ pub struct TestMember {
 }
 
 /// The contents of a member's disk.
-pub struct Dump {
+pub(crate) struct Dump {
     pub records: Vec<(Revision, bool)>,
     pub index_rows: usize,
     /// Hash of all rows of all tables.
@@ -31,7 +31,7 @@ pub struct Dump {
 }
 
 impl TestMember {
-    pub fn open(disk: Arc<dyn Durable>) -> Self {
+    pub(crate) fn open(disk: Arc<dyn Durable>) -> Self {
         let backend = Arc::new(Backend::open(Arc::clone(&disk)).unwrap());
         let state = SharedState::load(Arc::clone(&backend)).unwrap();
         let applier = Applier::open(state.clone()).unwrap();
@@ -42,32 +42,32 @@ impl TestMember {
     }
 
     /// Simulates a crash: everything that is not on the disk is lost.
-    pub fn reopen(&mut self) {
+    pub(crate) fn reopen(&mut self) {
         *self = Self::open(Arc::clone(&self.disk));
     }
 
-    pub fn applied(&self) -> u64 {
+    pub(crate) fn applied(&self) -> u64 {
         self.applier.applied().index
     }
 
     /// Applies an entry for a waiting client.
-    pub fn answer(&mut self, entry: &Committed) -> Applied {
+    pub(crate) fn answer(&mut self, entry: &Committed) -> Applied {
         let applied = self.applier.apply(entry, |_| Reads::ALL).unwrap();
         self.applier.end_batch();
         applied
     }
 
     /// Applies an entry without a waiting client.
-    pub fn apply(&mut self, entry: &Committed) {
+    pub(crate) fn apply(&mut self, entry: &Committed) {
         self.applier.apply(entry, |_| Reads::NONE).unwrap();
         self.applier.end_batch();
     }
 
-    pub fn allow_sweep(&self) {
+    pub(crate) fn allow_sweep(&self) {
         self.sweep.compacted(self.state.store.compact_revision());
     }
 
-    pub fn close(&mut self, rows: usize) {
+    pub(crate) fn close(&mut self, rows: usize) {
         if self.under_way.is_some() {
             return;
         }
@@ -79,14 +79,14 @@ impl TestMember {
         self.under_way = Some((flush, slice, revision, false));
     }
 
-    pub fn commit(&mut self) {
+    pub(crate) fn commit(&mut self) {
         if let Some((flush, _, _, committed @ false)) = &mut self.under_way {
             flush.commit().unwrap();
             *committed = true;
         }
     }
 
-    pub fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         self.commit();
         let Some((flush, slice, main, _)) = self.under_way.take() else { return };
         let swept = flush.finish(&self.backend);
@@ -97,7 +97,7 @@ impl TestMember {
     }
 
     /// Installs a snapshot of another member's disk.
-    pub fn receive(&mut self, other: &Self) {
+    pub(crate) fn receive(&mut self, other: &Self) {
         let index = read_applied(other.disk.read().unwrap().as_ref()).unwrap().index;
         if index <= self.applied() {
             return;
@@ -123,7 +123,7 @@ impl TestMember {
     }
 
     /// Flushes and sweeps until there is nothing left.
-    pub fn flush_all(&mut self) {
+    pub(crate) fn flush_all(&mut self) {
         self.finish();
         loop {
             self.close(7);
@@ -134,7 +134,7 @@ impl TestMember {
         }
     }
 
-    pub fn check_leases(&self, model: &Model) {
+    pub(crate) fn check_leases(&self, model: &Model) {
         let from_disk = SharedState::load(Arc::clone(&self.backend)).unwrap();
         for lessor in [&self.state.lessor, &from_disk.lessor] {
             let lessor = lessor.read();
@@ -144,7 +144,7 @@ impl TestMember {
         }
     }
 
-    pub fn dump(&self) -> Dump {
+    pub(crate) fn dump(&self) -> Dump {
         let disk = self.disk.read().unwrap();
         let rows = |table| disk.scan(table, &[]).unwrap().map(Result::unwrap);
         let records = rows(Table::Record).map(|(key, _)| Revision::from_record_key(key).unwrap()).collect();

@@ -15,7 +15,7 @@ use quorate_state::{
 use quorate_verify::history::{Answer, Call};
 
 /// The call that a client would make for this command. `None` for commands that only members send.
-pub fn call(command: &Command) -> Option<Call> {
+pub(crate) fn call(command: &Command) -> Option<Call> {
     Some(match command.clone() {
         Command::Put(request) => Call::Put(request),
         Command::DeleteRange(request) => Call::DeleteRange(request),
@@ -37,7 +37,7 @@ fn read<T: Message + Default>(message: &impl Message) -> T {
 }
 
 /// The answer to a call.
-pub fn answer(call: &Call, outcome: Result<Reply, Refusal>) -> Result<Answer, &'static str> {
+pub(crate) fn answer(call: &Call, outcome: Result<Reply, Refusal>) -> Result<Answer, &'static str> {
     let reply = outcome.map_err(|refusal| ApiError::from(refusal).code_and_text().1)?;
     Ok(match (call, reply) {
         (Call::Put(_), Reply::Op(OpReply::Put(reply))) => {
@@ -62,12 +62,12 @@ pub fn answer(call: &Call, outcome: Result<Reply, Refusal>) -> Result<Answer, &'
     })
 }
 
-pub fn range(found: RangeResult, current: i64) -> wire::RangeResponse {
+pub(crate) fn range(found: RangeResult, current: i64) -> wire::RangeResponse {
     let reply = RangeReply { revision: current, kvs: found.kvs, more: found.more, count: found.count };
     read(&stored::RangeResponse::new(header(current), reply))
 }
 
-pub fn events(changes: &RevisionChanges) -> Vec<Event> {
+pub(crate) fn events(changes: &RevisionChanges) -> Vec<Event> {
     let event = |kind: ChangeKind, record: &[u8], creates: bool| {
         let kv = KeyValue::decode(record).unwrap();
         // Like etcd, this goes by revisions: a key put twice in one transaction counts as created

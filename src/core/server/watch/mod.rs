@@ -4,6 +4,6 @@
 //! - [`history`] reads older revisions from the store, for watchers that are behind.
 //! - [`queue`] holds the responses of one stream until its client reads them.
 
-pub mod history;
-pub mod queue;
-pub mod watch_loop;
+pub(crate) mod history;
+pub(crate) mod queue;
+pub(crate) mod watch_loop;

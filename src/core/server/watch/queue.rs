@@ -33,7 +33,7 @@ pub(crate) struct QueuedEvents {
 }
 
 impl QueuedEvents {
-    pub fn responses(&self) -> usize {
+    pub(crate) fn responses(&self) -> usize {
         self.responses.load(Ordering::Relaxed)
     }
 
@@ -84,12 +84,12 @@ pub(crate) struct Taken {
 
 impl WatchQueue {
     /// An empty queue whose bytes count in `total`.
-    pub fn new(total: Arc<QueuedEvents>) -> Self {
+    pub(crate) fn new(total: Arc<QueuedEvents>) -> Self {
         Self { state: Mutex::default(), total, below_full: Notify::new() }
     }
 
     /// Takes the next response, or returns the status that ended the stream.
-    pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
+    pub(crate) fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
         let mut state = self.state.lock();
         if let Some(status) = &state.end {
             return Poll::Ready(Err(status.clone()));
@@ -113,7 +113,7 @@ impl WatchQueue {
     }
 
     /// Waits until the queue is not full.
-    pub async fn not_full(&self) {
+    pub(crate) async fn not_full(&self) {
         loop {
             let notified = self.below_full.notified();
             if !self.state.lock().is_full() {
@@ -124,7 +124,7 @@ impl WatchQueue {
     }
 
     /// Ends the stream at once. The first status counts.
-    pub fn end(&self, status: Status) {
+    pub(crate) fn end(&self, status: Status) {
         let mut state = self.state.lock();
         state.clear(&self.total);
         state.end.get_or_insert(status);
@@ -132,7 +132,7 @@ impl WatchQueue {
     }
 
     /// Closes the queue because the receiver is gone. Further responses are dropped.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         state.clear(&self.total);
         state.closed = true;
@@ -162,7 +162,7 @@ impl WatchQueue {
     }
 
     #[cfg(test)]
-    pub fn queued(&self) -> (usize, usize) {
+    pub(crate) fn queued(&self) -> (usize, usize) {
         let state = self.state.lock();
         (state.queue.len(), state.bytes)
     }

@@ -150,7 +150,7 @@ impl WatchHandle {
 
     /// Ends all streams that are open now, because authentication was enabled. Clients can open them
     /// again with a user. Requests that were checked before come too late.
-    pub fn end_open_streams(&self) {
+    pub(crate) fn end_open_streams(&self) {
         let queues: Vec<_> = self.shared.mailbox.lock().streams.values().cloned().collect();
         for queue in queues {
             queue.end(Status::unavailable("quorate: authentication was enabled; watch again"));
@@ -177,7 +177,7 @@ impl WatchHandle {
     }
 
     /// The number of responses with events that wait for their clients.
-    pub fn queued_responses(&self) -> usize {
+    pub(crate) fn queued_responses(&self) -> usize {
         self.shared.queued.responses()
     }
 

@@ -14,7 +14,7 @@ use crate::config::{InitialMember, SrvDiscovery};
 /// # Errors
 /// If a query fails, because a partial list would form another cluster. Also if there are no
 /// records, or none leads to one of the `advertised` URLs.
-pub async fn server_members(
+pub(crate) async fn server_members(
     from: &SrvDiscovery,
     name: &str,
     advertised: &[String],

@@ -12,14 +12,15 @@ mod lookup;
 pub mod registry;
 mod resolver;
 mod service;
-pub mod srv;
-pub mod url_target;
+pub(crate) mod srv;
+pub(crate) mod url_target;
 
 use thiserror::Error;
 
 use crate::security::tls::connect::UrlRefused;
 
-pub use lookup::{client_endpoints, client_records, server_members};
+pub(crate) use lookup::server_members;
+pub use lookup::{client_endpoints, client_records};
 pub use service::join;
 
 /// Why the members were not found.

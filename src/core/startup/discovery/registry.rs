@@ -44,7 +44,7 @@ pub fn members_prefix(token: &str) -> String {
 }
 
 /// Returns the key of a member.
-pub fn member_key(token: &str, id: u64) -> Bytes {
+pub(crate) fn member_key(token: &str, id: u64) -> Bytes {
     format!("{}{id:x}", members_prefix(token)).into()
 }
 

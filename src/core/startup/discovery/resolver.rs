@@ -18,14 +18,14 @@ use super::{DiscoveryError, srv::SrvRecord};
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A DNS resolver for SRV records.
-pub struct SrvResolver(TokioResolver);
+pub(crate) struct SrvResolver(TokioResolver);
 
 impl SrvResolver {
     /// Creates a resolver for the system's name servers, or for the given one.
     ///
     /// # Errors
     /// If the system's configuration cannot be read.
-    pub fn new(name_server: Option<SocketAddr>) -> Result<Self, DiscoveryError> {
+    pub(crate) fn new(name_server: Option<SocketAddr>) -> Result<Self, DiscoveryError> {
         let builder = match name_server {
             Some(server) => Ok(TokioResolver::builder_with_config(only(server), TokioRuntimeProvider::default())),
             None => TokioResolver::builder_tokio(),
@@ -38,7 +38,7 @@ impl SrvResolver {
     ///
     /// # Errors
     /// If no name server answers.
-    pub async fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, DiscoveryError> {
+    pub(crate) async fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, DiscoveryError> {
         let failed = |reason: String| DiscoveryError::Lookup { name: name.to_owned(), reason };
         let asked = tokio::time::timeout(LOOKUP_TIMEOUT, self.0.lookup(name, RecordType::SRV)).await;
         let answer = match asked.map_err(|_| failed(format!("no answer within {LOOKUP_TIMEOUT:?}")))? {

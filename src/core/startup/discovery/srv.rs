@@ -6,9 +6,9 @@ use super::{DiscoveryError, url_target::UrlTarget};
 use crate::config::InitialMember;
 
 /// Service name for peer ports.
-pub const SERVER_SERVICE: &str = "etcd-server";
+pub(crate) const SERVER_SERVICE: &str = "etcd-server";
 /// Service name for client ports.
-pub const CLIENT_SERVICE: &str = "etcd-client";
+pub(crate) const CLIENT_SERVICE: &str = "etcd-client";
 
 /// An SRV record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl SrvRecord {
 
 /// Returns the DNS name to query, such as `_etcd-server-ssl-blue._tcp.example.com`. `suffix` may be
 /// empty.
-pub fn query_name(service: &str, tls: bool, suffix: &str, domain: &str) -> String {
+pub(crate) fn query_name(service: &str, tls: bool, suffix: &str, domain: &str) -> String {
     let tls = if tls { "-ssl" } else { "" };
     let dash = if suffix.is_empty() { "" } else { "-" };
     format!("_{service}{tls}{dash}{suffix}._tcp.{domain}")
@@ -41,7 +41,7 @@ pub fn query_name(service: &str, tls: bool, suffix: &str, domain: &str) -> Strin
 ///
 /// `draw(n)` returns a random number in `[0, n]`. Records without a target mean that there is no
 /// service, and are dropped.
-pub fn in_order(mut records: Vec<SrvRecord>, mut draw: impl FnMut(u32) -> u32) -> Vec<SrvRecord> {
+pub(crate) fn in_order(mut records: Vec<SrvRecord>, mut draw: impl FnMut(u32) -> u32) -> Vec<SrvRecord> {
     records.retain(|record| !record.target.is_empty());
     // Records without weight come first, as RFC 2782 says; otherwise they would never be chosen.
     records.sort_by(|left, right| (left.priority, left.weight, &left.target).cmp(&(right.priority, right.weight, &right.target)));
@@ -68,7 +68,7 @@ pub fn in_order(mut records: Vec<SrvRecord>, mut draw: impl FnMut(u32) -> u32) -
 ///
 /// # Errors
 /// If no record leads to this member, or one does with another scheme.
-pub fn members(
+pub(crate) fn members(
     found: &[UrlTarget],
     name: &str,
     advertised: &[UrlTarget],

@@ -9,7 +9,7 @@ use quorate_state::membership::{UrlAddress, parse_url};
 
 /// A URL with the addresses of its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UrlTarget {
+pub(crate) struct UrlTarget {
     pub url: String,
     /// Empty if the host is unknown, or the URL has none.
     pub addresses: BTreeSet<IpAddr>,
@@ -18,7 +18,7 @@ pub struct UrlTarget {
 impl UrlTarget {
     /// Resolves the host in the same way as a connection does. An unknown host has no addresses,
     /// and equals only itself.
-    pub async fn resolve(url: &str) -> Self {
+    pub(crate) async fn resolve(url: &str) -> Self {
         let mut addresses = BTreeSet::new();
         if let Some((host, _)) = host_and_port(url) {
             match host_names::look_up(&host).await {
@@ -30,29 +30,29 @@ impl UrlTarget {
     }
 
     /// Resolves several URLs at the same time.
-    pub async fn resolve_all(urls: &[String]) -> Vec<Self> {
+    pub(crate) async fn resolve_all(urls: &[String]) -> Vec<Self> {
         join_all(urls.iter().map(|url| Self::resolve(url))).await
     }
 
     /// Returns the scheme, such as `http`.
-    pub fn scheme(&self) -> &str {
+    pub(crate) fn scheme(&self) -> &str {
         self.url.split_once("://").map_or("", |(scheme, _)| scheme)
     }
 
     /// Returns whether both have the same port and a common address. Ignores the scheme.
-    pub fn shares_address(&self, other: &Self) -> bool {
+    pub(crate) fn shares_address(&self, other: &Self) -> bool {
         let port = |target: &Self| host_and_port(&target.url).map(|(_, port)| port);
         port(self) == port(other) && !self.addresses.is_disjoint(&other.addresses)
     }
 
     /// Returns whether both URLs lead to the same target with the same scheme.
-    pub fn is_same_as(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_as(&self, other: &Self) -> bool {
         self.url == other.url || (self.scheme() == other.scheme() && self.shares_address(other))
     }
 }
 
 /// Returns whether both lists have the same targets, in any order.
-pub fn same_targets(left: &[UrlTarget], right: &[UrlTarget]) -> bool {
+pub(crate) fn same_targets(left: &[UrlTarget], right: &[UrlTarget]) -> bool {
     let all_in =
         |these: &[UrlTarget], those: &[UrlTarget]| these.iter().all(|this| those.iter().any(|that| this.is_same_as(that)));
     left.len() == right.len() && all_in(left, right) && all_in(right, left)

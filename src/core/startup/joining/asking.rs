@@ -14,14 +14,14 @@ use crate::{
 use quorate_raft::term_max;
 
 /// Timeout of the first query. Source: etcd.
-pub const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for members that did not answer in time: enough for a latency of 500 ms in each
 /// direction.
-pub const SLOW_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const SLOW_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A member as another member knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KnownMember {
+pub(crate) struct KnownMember {
     pub id: u64,
     /// Empty until the member has started for the first time.
     pub name: String,
@@ -31,14 +31,14 @@ pub struct KnownMember {
 
 impl KnownMember {
     /// Returns whether the member has ever started.
-    pub fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         !self.name.is_empty() || !self.client_urls.is_empty()
     }
 }
 
 /// Answer of a member that knows its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// The URL that was queried.
     pub url: String,
     pub cluster_id: u64,
@@ -52,7 +52,7 @@ pub struct Answer {
 
 /// Results of querying all members once.
 #[derive(Debug, Default)]
-pub struct Round {
+pub(crate) struct Round {
     /// From the members that know their cluster.
     pub answers: Vec<Answer>,
     /// The other URLs, each with the reason.
@@ -63,7 +63,7 @@ pub struct Round {
 
 /// Queries all URLs of the other members in `initial_cluster`, also whether `member` was removed.
 /// `limit` applies to each query after its host is looked up.
-pub async fn round(config: &ServerConfig, member: u64, limit: Duration) -> Round {
+pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -> Round {
     let tls = match super::super::tls_files::peer_calls(config) {
         Ok(tls) => tls,
         Err(error) => return Round { failures: vec![error.to_string()], ..Round::default() },

@@ -16,7 +16,7 @@ use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions};
 
 /// Identity of this member in its cluster, and all members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub(crate) struct Found {
     pub identity: Identity,
     pub members: Vec<KnownMember>,
     pub term: u64,
@@ -26,7 +26,7 @@ pub struct Found {
 ///
 /// A permanent error comes first, then the first answer that has all members, then the first
 /// temporary error.
-pub async fn choose(config: &ServerConfig, answers: &[Answer]) -> Option<Result<Found, JoinError>> {
+pub(crate) async fn choose(config: &ServerConfig, answers: &[Answer]) -> Option<Result<Found, JoinError>> {
     let first = answers.first()?;
     if let Some(other) = answers.iter().find(|answer| answer.cluster_id != first.cluster_id) {
         return Some(Err(JoinError::TwoClusters { first: first.cluster_id, second: other.cluster_id }));
@@ -96,7 +96,7 @@ fn match_members(
 
 /// Refuses to start a new cluster under an id that a running cluster knows. Another cluster may use
 /// the same URLs, because its token gives its members other ids.
-pub fn refuse_used_id(config: &ServerConfig, identity: Identity, answer: &Answer) -> Result<(), JoinError> {
+pub(crate) fn refuse_used_id(config: &ServerConfig, identity: Identity, answer: &Answer) -> Result<(), JoinError> {
     let (name, asked, cluster_id) = (config.name.clone(), answer.url.clone(), answer.cluster_id);
     let peer_urls = &config.initial_advertise_peer_urls;
     match answer.members.iter().find(|member| member.id == identity.member_id) {

@@ -43,7 +43,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Identity of a new member, and what its log starts with.
 #[derive(Clone, Debug)]
-pub struct NewMember {
+pub(crate) struct NewMember {
     pub identity: Identity,
     /// The first log entries; empty for a member that joins.
     pub members: Vec<Member>,
@@ -116,7 +116,7 @@ pub enum JoinError {
 ///
 /// # Errors
 /// If the cluster is not found, or this member must not start.
-pub async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
+pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
     let listed = listed(config).await?;
     if config.join_existing {
         return Ok(join(&listed).await?);
@@ -128,7 +128,7 @@ pub async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
 
 /// Returns the peer URLs of the other members, for a member that has joined but not applied them
 /// yet. Returns `None` if no member of its cluster answers.
-pub async fn find_peers(config: &ServerConfig, identity: Identity) -> Option<Vec<(u64, Vec<String>)>> {
+pub(crate) async fn find_peers(config: &ServerConfig, identity: Identity) -> Option<Vec<(u64, Vec<String>)>> {
     let listed = match &config.cluster_source {
         ClusterSource::Srv(from) => listed_by_dns(config, from).await.ok()?,
         _ => config.clone(),

@@ -25,7 +25,7 @@ const TARGETS: [CompareTarget; 5] =
     [CompareTarget::Version, CompareTarget::Create, CompareTarget::Mod, CompareTarget::Value, CompareTarget::Lease];
 
 /// Evaluates the compares of one request.
-pub struct Compares<'a> {
+pub(crate) struct Compares<'a> {
     view: &'a View,
     request: &'a TxnRequest,
     budget: RangeBudget,
@@ -34,7 +34,7 @@ pub struct Compares<'a> {
 }
 
 impl<'a> Compares<'a> {
-    pub fn new(view: &'a View, request: &'a TxnRequest) -> Self {
+    pub(crate) fn new(view: &'a View, request: &'a TxnRequest) -> Self {
         Self { view, request, budget: SEPARATE_LIMIT, swept: None }
     }
 
@@ -42,7 +42,7 @@ impl<'a> Compares<'a> {
     ///
     /// # Errors
     /// If the backend can't be read.
-    pub fn hold(&mut self, compares: &[Compare]) -> Result<bool> {
+    pub(crate) fn hold(&mut self, compares: &[Compare]) -> Result<bool> {
         for compare in compares {
             if !self.holds(compare)? {
                 return Ok(false);

@@ -46,7 +46,7 @@ pub fn range_options(request: &RangeRequest) -> RangeOptions {
 /// checked first.
 ///
 /// Source: etcd 3.7.
-pub fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Result<std::result::Result<(), Refusal>> {
+pub(crate) fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Result<std::result::Result<(), Refusal>> {
     if put.lease != 0 && lessor.get(put.lease).is_none() {
         return Ok(Err(Refusal::LeaseNotFound));
     }
@@ -57,12 +57,12 @@ pub fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Resul
 }
 
 /// Returns the key of a put with its new size, unless it keeps its value.
-pub fn planned_write(put: &PutRequest) -> Option<(Bytes, Option<usize>)> {
+pub(crate) fn planned_write(put: &PutRequest) -> Option<(Bytes, Option<usize>)> {
     (!put.ignore_value).then(|| (put.key.clone(), Some(put.value.len())))
 }
 
 /// Puts a key. [`check_put`] must have succeeded.
-pub fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest, reads: &mut Reads) -> Result<PutReply> {
+pub(crate) fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest, reads: &mut Reads) -> Result<PutReply> {
     let before = txn.get(&put.key)?;
     let mut value = put.value.clone();
     let mut previous = None;
@@ -90,7 +90,7 @@ pub fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest, reads:
 }
 
 /// Deletes all keys of the range, in key order.
-pub fn delete_range(
+pub(crate) fn delete_range(
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,
     request: &DeleteRangeRequest,
@@ -115,7 +115,7 @@ pub fn delete_range(
 }
 
 /// Reads a range at this point of a transaction, or at the requested revision.
-pub fn range(txn: &WriteTxn<'_>, request: &RangeRequest, reads: &mut Reads) -> Result<RangeReply> {
+pub(crate) fn range(txn: &WriteTxn<'_>, request: &RangeRequest, reads: &mut Reads) -> Result<RangeReply> {
     let view: View = if request.revision > 0 { txn.view_at(request.revision) } else { txn.view() };
     let found = reads.range(&view, &range_options(request))?;
     Ok(RangeReply { revision: txn.revision(), kvs: found.kvs, more: found.more, count: found.count })

@@ -113,7 +113,7 @@ impl SharedState {
 }
 
 /// Applies a step, and returns its effects. A refused step changes nothing.
-pub fn run_step(shared: &SharedState, step: &Step) -> Result<Verdict<Vec<Effect>>> {
+pub(crate) fn run_step(shared: &SharedState, step: &Step) -> Result<Verdict<Vec<Effect>>> {
     let mut migration = shared.migration.write();
     if migration.has_done(step) {
         return Ok(Ok(Vec::new()));
@@ -138,7 +138,7 @@ pub fn run_step(shared: &SharedState, step: &Step) -> Result<Verdict<Vec<Effect>
 }
 
 /// Whether the command is a step that adds records. Alarms refuse these, but no other step.
-pub fn adds_data(command: &Command) -> bool {
+pub(crate) fn adds_data(command: &Command) -> bool {
     matches!(command, Command::Migration(step) if matches!(step.action, Some(Action::Records(_))))
 }
 

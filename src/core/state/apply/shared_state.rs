@@ -38,7 +38,7 @@ impl SharedState {
     ///
     /// # Errors
     /// The refusal, if a permission is missing.
-    pub fn check_command_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
+    pub(crate) fn check_command_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         if !self.auth.is_enabled() {
             return Ok(());
         }

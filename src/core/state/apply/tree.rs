@@ -17,7 +17,7 @@ use super::{
 use quorate_storage::backend::BackendError;
 
 /// Plans a write and changes the keys. A refused write changes nothing.
-pub fn write(
+pub(crate) fn write(
     state: &SharedState,
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,

@@ -29,7 +29,7 @@ pub struct CheckedTxn {
 
 impl CheckedTxn {
     /// Returns its puts, and its deletes of single keys.
-    pub fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
+    pub(crate) fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
         let mut writes = PlannedWrites::new();
         plan_writes(request, &mut self.path.iter(), &mut writes);
         writes
@@ -121,7 +121,7 @@ fn check_range(txn: &WriteTxn<'_>, store: &MvccStore, range: &RangeRequest) -> s
 }
 
 /// Runs the operations of the chosen branches. Only the outermost reply has a revision.
-pub fn run_txn(
+pub(crate) fn run_txn(
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,
     request: &TxnRequest,

@@ -6,7 +6,7 @@ use crate::key_range::KeyRange;
 
 /// Separate intervals, sorted by start.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Intervals(Vec<Interval>);
+pub(crate) struct Intervals(Vec<Interval>);
 
 /// `[start, end)`. Without an end it contains all keys from the start on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Interval {
 
 impl Intervals {
     /// Returns the union of these ranges. Empty ranges add nothing.
-    pub fn of<'a>(ranges: impl Iterator<Item = &'a KeyRange>) -> Self {
+    pub(crate) fn of<'a>(ranges: impl Iterator<Item = &'a KeyRange>) -> Self {
         let mut sorted: Vec<Interval> = ranges.filter(|range| !range.is_empty()).map(Interval::of).collect();
         sorted.sort_unstable_by(|a, b| a.start.cmp(&b.start));
         let mut merged: Vec<Interval> = Vec::with_capacity(sorted.len());
@@ -60,7 +60,7 @@ impl Intervals {
     /// For an empty range, whose end is not above its start, the set must contain the start. etcd
     /// 3.7 denies some of these ranges, depending on the shape of its tree. The difference does not
     /// matter, since the range has no keys.
-    pub fn cover(&self, range: &KeyRange) -> bool {
+    pub(crate) fn cover(&self, range: &KeyRange) -> bool {
         let Interval { start, end } = Interval::of(range);
         let at = self.0.partition_point(|interval| interval.start <= start);
         let Some(found) = at.checked_sub(1).map(|at| &self.0[at]) else { return false };
@@ -74,7 +74,7 @@ impl Intervals {
 
     /// Whether the set contains every key of a sorted list. `next` returns the first key of the
     /// list that is not below a given one. It is called once per interval, not once per key.
-    pub fn cover_keys<'a>(&'a self, next: impl Fn(&[u8]) -> Option<&'a [u8]>) -> bool {
+    pub(crate) fn cover_keys<'a>(&'a self, next: impl Fn(&[u8]) -> Option<&'a [u8]>) -> bool {
         let mut from: &[u8] = &[];
         while let Some(key) = next(from) {
             let at = self.0.partition_point(|interval| *interval.start <= *key);

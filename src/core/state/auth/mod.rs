@@ -24,9 +24,11 @@ mod tokens;
 
 pub use access::Author;
 pub use change::{AuthCommand, ExpiredToken, TokenIssue, TokenRenewal};
-pub use rows::row_key;
-pub use store::{AuthStore, SharedAuth, User};
-pub use tokens::{Token, TokenDigest, Tokens};
+pub(crate) use rows::row_key;
+pub(crate) use store::SharedAuth;
+pub use store::{AuthStore, User};
+pub(crate) use tokens::Tokens;
+pub use tokens::{Token, TokenDigest};
 
 /// The name of the user, and of the role, that has all permissions.
 pub const ROOT: &str = "root";

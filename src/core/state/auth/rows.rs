@@ -12,7 +12,7 @@ const _: () = assert!(NAME_HEAD_BYTES + DIGEST_BYTES < BACKEND_KEY_BYTES_MAX);
 
 /// Returns the key of a user's or role's row. For a long name it consists of the beginning and the
 /// digest of the name. The row itself contains the whole name.
-pub fn row_key(name: &str) -> Vec<u8> {
+pub(crate) fn row_key(name: &str) -> Vec<u8> {
     let name = name.as_bytes();
     if name.len() < NAME_HEAD_BYTES {
         return name.to_vec();
@@ -21,7 +21,7 @@ pub fn row_key(name: &str) -> Vec<u8> {
 }
 
 /// Returns the error for a row with invalid contents.
-pub fn damaged(table: Table, key: &[u8]) -> BackendError {
+pub(crate) fn damaged(table: Table, key: &[u8]) -> BackendError {
     BackendError::Damaged { table: table.name(), key: key.to_vec() }
 }
 

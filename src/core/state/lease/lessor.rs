@@ -24,7 +24,7 @@ pub struct Lease {
 
 impl Lease {
     /// Returns the first attached key that is not below `from`.
-    pub fn key_from(&self, from: &[u8]) -> Option<&[u8]> {
+    pub(crate) fn key_from(&self, from: &[u8]) -> Option<&[u8]> {
         let (key, _) = self.keys.range::<[u8], _>((Bound::Included(from), Bound::Unbounded)).next()?;
         Some(key)
     }

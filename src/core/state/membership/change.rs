@@ -127,7 +127,7 @@ impl Membership {
     }
 
     /// Whether a member other than `except` has one of these peer URLs.
-    pub fn uses_any(&self, peer_urls: &[String], except: u64) -> bool {
+    pub(crate) fn uses_any(&self, peer_urls: &[String], except: u64) -> bool {
         let wanted: BTreeSet<_> = peer_urls.iter().collect();
         self.iter().any(|member| member.id != except && member.peer_urls.iter().any(|url| wanted.contains(url)))
     }

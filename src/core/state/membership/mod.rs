@@ -173,7 +173,7 @@ impl Membership {
     }
 
     /// Enables a downgrade to this version, or cancels it.
-    pub fn set_downgrade(&mut self, target: Option<String>, out: &Generation) {
+    pub(crate) fn set_downgrade(&mut self, target: Option<String>, out: &Generation) {
         match &target {
             Some(target) => out.put_small(Table::Meta, meta::DOWNGRADE, target.as_bytes()),
             None => out.delete_small(Table::Meta, meta::DOWNGRADE),

@@ -15,14 +15,14 @@ const BYTES_MAX: usize = 1024 * 1024;
 
 /// Separate ranges without keys, by start. The end is `None` if a range is open.
 #[derive(Debug, Default)]
-pub struct Gaps {
+pub(crate) struct Gaps {
     ranges: BTreeMap<Bytes, Option<Bytes>>,
     bytes: usize,
 }
 
 impl Gaps {
     /// Records that no key exists in `[start, end)`, or from `start` on.
-    pub fn add(&mut self, mut start: Bytes, mut end: Option<Bytes>) {
+    pub(crate) fn add(&mut self, mut start: Bytes, mut end: Option<Bytes>) {
         if end.as_ref().is_some_and(|end| *end <= start) {
             return;
         }
@@ -41,7 +41,7 @@ impl Gaps {
     }
 
     /// Records that a key exists now.
-    pub fn remove(&mut self, key: &Bytes) {
+    pub(crate) fn remove(&mut self, key: &Bytes) {
         let Some((start, _)) = self.ranges.range::<Bytes, _>(..=key).next_back() else { return };
         let start = start.clone();
         if !self.covers(&start, key) {
@@ -58,13 +58,13 @@ impl Gaps {
     }
 
     /// Returns the end of the gap that contains `key`. It is empty if the gap is open.
-    pub fn end_of_gap(&self, key: &Bytes) -> Option<Bytes> {
+    pub(crate) fn end_of_gap(&self, key: &Bytes) -> Option<Bytes> {
         let (start, end) = self.ranges.range::<Bytes, _>(..=key).next_back()?;
         self.covers(start, key).then(|| end.clone().unwrap_or_default())
     }
 
     /// Removes all gaps if they exceed the limits. Scans find them again.
-    pub fn trim(&mut self) {
+    pub(crate) fn trim(&mut self) {
         if self.ranges.len() > GAPS_MAX || self.bytes > BYTES_MAX {
             *self = Self::default();
         }
@@ -91,7 +91,7 @@ fn size(start: &Bytes, end: Option<&Bytes>) -> usize {
 }
 
 /// Returns the next possible key.
-pub fn successor(key: &Bytes) -> Bytes {
+pub(crate) fn successor(key: &Bytes) -> Bytes {
     [&key[..], &[0]].concat().into()
 }
 

@@ -22,7 +22,7 @@ impl KvList {
     }
 
     /// The size of the frames for records of these lengths.
-    pub fn framed_bytes(lengths: impl Iterator<Item = usize>) -> usize {
+    pub(crate) fn framed_bytes(lengths: impl Iterator<Item = usize>) -> usize {
         lengths.map(|length| 1 + encoded_len_varint(length as u64) + length).sum()
     }
 

@@ -30,12 +30,12 @@ pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
 pub use hash::{KvHash, hash_changes, hash_changes_in, hash_kv, hash_state, hash_view};
 pub use kv_list::{KVS_FIELD, KvList};
+pub(crate) use range::SortBy;
 pub use range::{
-    Admission, RangeBudget, RangeOptions, RangeResult, ResultSize, SortBy, fits_in_budget, run_range, run_range_if,
-    run_range_within,
+    Admission, RangeBudget, RangeOptions, RangeResult, ResultSize, fits_in_budget, run_range, run_range_if, run_range_within,
 };
-pub use received::ReceivedRecord;
-pub use record::{decode_record, encode_record, key_in, value_of, without_value};
+pub(crate) use received::ReceivedRecord;
+pub use record::{decode_record, key_in, value_of};
 pub use scan::Scan;
 pub use store::{MvccStore, RevisionRefusal, StoredRevisions};
 pub use usage::{middle_key, usage_by_prefix};

@@ -98,7 +98,7 @@ impl RangeBudget {
     pub const UNLIMITED: Self = Self { keys_max: usize::MAX, bytes_max: usize::MAX };
 
     /// Subtracts bytes of records. Returns `false` if they exceed the limit.
-    pub fn take_bytes(&mut self, bytes: usize) -> bool {
+    pub(crate) fn take_bytes(&mut self, bytes: usize) -> bool {
         let left = self.bytes_max.checked_sub(bytes);
         self.bytes_max = left.unwrap_or(0);
         left.is_some()
@@ -139,7 +139,7 @@ pub enum Admission {
 }
 
 /// Decides about a result of this size while it is read.
-pub type Admit<'a> = dyn FnMut(ResultSize) -> Admission + 'a;
+pub(crate) type Admit<'a> = dyn FnMut(ResultSize) -> Admission + 'a;
 
 /// Keys from which on a range reports [`ResultSize::ManyKeys`]. Reading them takes a few milliseconds.
 const MANY_KEYS: i64 = 10_000;

@@ -20,7 +20,7 @@ use quorate_storage::{
 
 /// A record with its revision.
 #[derive(Clone, Debug)]
-pub struct ReceivedRecord {
+pub(crate) struct ReceivedRecord {
     pub revision: Revision,
     key: Bytes,
     version: Version,
@@ -29,7 +29,7 @@ pub struct ReceivedRecord {
 
 impl ReceivedRecord {
     /// Parses a row of etcd's bucket `key`. `None` if it is malformed.
-    pub fn parse(key: &[u8], record: Bytes) -> Option<Self> {
+    pub(crate) fn parse(key: &[u8], record: Bytes) -> Option<Self> {
         let (revision, tombstone) = Revision::from_record_key(key)?;
         // etcd writes an empty record to raise the revision during a restore.
         let is_mark = record.is_empty();
@@ -44,7 +44,7 @@ impl ReceivedRecord {
 impl MvccStore {
     /// Adds records. Their revisions must ascend, and be above the current one and those that were
     /// added before.
-    pub fn add_received(&self, records: Vec<ReceivedRecord>) {
+    pub(crate) fn add_received(&self, records: Vec<ReceivedRecord>) {
         let generation = &self.backend().state().active;
         if records.is_empty() {
             return;
@@ -58,7 +58,7 @@ impl MvccStore {
 
     /// Makes all records up to `main` readable, and the history below `compact` unreadable. With
     /// `is_last`, there are no records above `main`.
-    pub fn complete_received(&self, main: i64, compact: i64, is_last: bool) {
+    pub(crate) fn complete_received(&self, main: i64, compact: i64, is_last: bool) {
         assert!(main >= self.current_revision() && compact >= self.compact_revision() && compact <= main);
         let generation = &self.backend().state().active;
         if compact >= 0 {

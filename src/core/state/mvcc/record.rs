@@ -20,7 +20,7 @@ use quorate_storage::{
 const VALUE_FIELD: u32 = 5;
 
 /// Encodes a record in a single allocation. [`key_of`] returns its key without a copy.
-pub fn encode_record(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> Bytes {
+pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> Bytes {
     let bytes_len = |data: &[u8]| if data.is_empty() { 0 } else { 1 + encoded_len_varint(data.len() as u64) + data.len() };
     let int_len = |int: i64| if int == 0 { 0 } else { 1 + encoded_len_varint(int.cast_unsigned()) };
     let mod_revision = revision.main;
@@ -59,14 +59,14 @@ const DELETES_BUFFER_BYTES: usize = 4096;
 
 /// Encodes the records of deletes. They share buffers, which is much cheaper than one for each.
 #[derive(Default)]
-pub struct DeleteEncoder {
+pub(crate) struct DeleteEncoder {
     buffer: BytesMut,
     /// Number of records so far.
     count: usize,
 }
 
 /// The records of a delete.
-pub struct DeleteRecords {
+pub(crate) struct DeleteRecords {
     pub key: Bytes,
     /// The stored record. Like in etcd it contains only the key, not the revision.
     pub tombstone: Bytes,
@@ -75,7 +75,7 @@ pub struct DeleteRecords {
 }
 
 impl DeleteEncoder {
-    pub fn encode(&mut self, key: &[u8], main: i64) -> DeleteRecords {
+    pub(crate) fn encode(&mut self, key: &[u8], main: i64) -> DeleteRecords {
         let key_field = if key.is_empty() { 0 } else { 1 + encoded_len_varint(key.len() as u64) + key.len() };
         let len = key_field + 1 + encoded_len_varint(main.cast_unsigned());
         if self.buffer.capacity() < len {
@@ -98,7 +98,7 @@ impl DeleteEncoder {
 }
 
 /// Returns the key of a record that this program has written. It shares the record's buffer.
-pub fn key_of(record: &Bytes, key_len: usize) -> Bytes {
+pub(crate) fn key_of(record: &Bytes, key_len: usize) -> Bytes {
     let start = if key_len == 0 { 0 } else { 1 + encoded_len_varint(key_len as u64) };
     record.slice(start..start + key_len)
 }
@@ -112,7 +112,7 @@ pub fn key_in(record: &[u8]) -> Option<&[u8]> {
 }
 
 /// Encodes the key and revision of a delete, for watchers.
-pub fn delete_event_record(key: &[u8], main: i64) -> Bytes {
+pub(crate) fn delete_event_record(key: &[u8], main: i64) -> Bytes {
     encode_record(key, &[], Revision::new(main, 0), &Version::default())
 }
 
@@ -150,7 +150,7 @@ fn damaged(revision: Revision) -> BackendError {
 
 /// Returns the record for `keys_only`, made from the index alone. It has no value and, as in etcd
 /// 3.7, no lease.
-pub fn without_value(key: &[u8], revision: Revision, version: &Version) -> Bytes {
+pub(crate) fn without_value(key: &[u8], revision: Revision, version: &Version) -> Bytes {
     encode_record(key, &[], revision, &Version { lease: 0, ..*version })
 }
 

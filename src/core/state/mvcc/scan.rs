@@ -90,7 +90,7 @@ impl<'a> Scan<'a> {
 
     /// How many versions it may still step over, including deleted and invisible ones. At 0 it has
     /// stopped early, and the result is incomplete.
-    pub fn steps_left(&self) -> usize {
+    pub(crate) fn steps_left(&self) -> usize {
         self.steps_left
     }
 

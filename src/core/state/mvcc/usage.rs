@@ -51,8 +51,15 @@ pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
 /// If the disk cannot be read.
 pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<UsageByPath> {
     let _pin = view.state().long.pin();
-    let mut counter =
-        Counter { view, prefix, depth, start, run: PrefixUsage::default(), usage: UsageByPath::default(), last_long_key: Bytes::new() };
+    let mut counter = Counter {
+        view,
+        prefix,
+        depth,
+        start,
+        run: PrefixUsage::default(),
+        usage: UsageByPath::default(),
+        last_long_key: Bytes::new(),
+    };
     let is_inside = |key: &[u8]| end.map_or_else(|| key.starts_with(prefix), |end| key < end);
     let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
     let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);

@@ -39,7 +39,7 @@ pub struct RecordLocation {
 }
 
 /// The records of a result.
-pub enum Records {
+pub(crate) enum Records {
     Copied(KvList),
     /// Their revisions, if they are to be read in parts.
     Found(Vec<Revision>),
@@ -112,7 +112,7 @@ impl View {
     }
 
     /// Returns the newest version of `key` at or below `upper`.
-    pub fn newest_at(&self, key: &Bytes, upper: Revision) -> Result<Option<Found>> {
+    pub(crate) fn newest_at(&self, key: &Bytes, upper: Revision) -> Result<Option<Found>> {
         for generation in self.generations() {
             if let Some((revision, found)) = generation.newest(key, upper) {
                 return Ok(Some(Found { revision, version: found.version, record: Some(found.record) }));
@@ -137,7 +137,7 @@ impl View {
     }
 
     /// Like [`Self::record`], but does not copy a plain record from disk.
-    pub fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
+    pub(crate) fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
         if let Some(record) = &found.record {
             return Ok(Cow::Borrowed(record));
         }
@@ -182,7 +182,12 @@ impl View {
     ///
     /// The disk stores records by revision, so they are read in that order. For a large listing
     /// this is several times faster than the order of keys.
-    pub fn read_records(&self, places: &[RecordLocation], bytes_max: usize, admit: &mut Admit<'_>) -> Result<Option<Records>> {
+    pub(crate) fn read_records(
+        &self,
+        places: &[RecordLocation],
+        bytes_max: usize,
+        admit: &mut Admit<'_>,
+    ) -> Result<Option<Records>> {
         let disk = self.disk()?;
         let mut order: Vec<(Revision, usize)> = Vec::new();
         let mut records: Vec<&[u8]> = Vec::with_capacity(places.len());
@@ -253,7 +258,7 @@ impl View {
     }
 
     /// Like [`Self::scan`], but stops after `steps_max` versions. See [`Scan::steps_left`].
-    pub fn scan_within(&self, range: &KeyRange, steps_max: usize) -> Result<Scan<'_>> {
+    pub(crate) fn scan_within(&self, range: &KeyRange, steps_max: usize) -> Result<Scan<'_>> {
         Scan::new(self, range, steps_max)
     }
 

@@ -87,7 +87,7 @@ impl<'a> WriteTxn<'a> {
     }
 
     /// Begins a read-only transaction. Any number may be open, on any thread.
-    pub fn begin_reading(store: &'a MvccStore, disk: &'a mut WriterDisk) -> Self {
+    pub(crate) fn begin_reading(store: &'a MvccStore, disk: &'a mut WriterDisk) -> Self {
         Self { reads_only: true, ..Self::begin(store, disk) }
     }
 
@@ -179,14 +179,18 @@ impl<'a> WriteTxn<'a> {
     }
 
     /// Prepares for this many changes, so that a large delete is fast.
-    pub fn expect_changes(&mut self, count: usize) {
+    pub(crate) fn expect_changes(&mut self, count: usize) {
         self.changes.reserve(count);
         self.state.active.expect_changes(count);
     }
 
     /// Calls `each` with the keys of `range` at this point, in order, and their versions. The caller
     /// must delete all of them next.
-    pub fn keys_to_delete(&mut self, range: &KeyRange, mut each: impl FnMut(&View, Bytes, Found) -> Result<()>) -> Result<()> {
+    pub(crate) fn keys_to_delete(
+        &mut self,
+        range: &KeyRange,
+        mut each: impl FnMut(&View, Bytes, Found) -> Result<()>,
+    ) -> Result<()> {
         let view = self.view();
         if let KeyRange::One(key) = range {
             return self.get(key)?.map_or(Ok(()), |found| each(&view, key.clone(), found));

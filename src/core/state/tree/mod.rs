@@ -29,4 +29,5 @@ pub use events::EventFilter;
 pub use node::{Action, Event, Node, Problem, TreeRefusal};
 pub use read::Reader;
 pub use scope::Scope;
-pub use write::{KeyChange, TreeReply, TreeWrite, plan};
+pub(crate) use write::KeyChange;
+pub use write::{TreeReply, TreeWrite, plan};

@@ -31,7 +31,7 @@ impl Node {
     }
 
     /// Returns an upper bound for its bytes as JSON, without children.
-    pub fn json_bytes(&self) -> usize {
+    pub(crate) fn json_bytes(&self) -> usize {
         let escaped = |byte: &u8| match byte {
             0..0x20 => 6,
             b'"' | b'\\' => 2,

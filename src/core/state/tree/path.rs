@@ -39,7 +39,7 @@ pub fn is_below(path: &[u8], directory: &[u8]) -> bool {
 }
 
 /// Whether a name of `path` below `directory` begins with `_`.
-pub fn is_hidden(path: &[u8], directory: &[u8]) -> bool {
+pub(crate) fn is_hidden(path: &[u8], directory: &[u8]) -> bool {
     names(&path[directory.len()..]).any(|name| name.starts_with(b"_"))
 }
 

@@ -31,7 +31,7 @@ impl Scope {
     }
 
     /// Returns what the author may write. Refused if that is nothing at `path`.
-    pub fn for_writing(auth: &AuthStore, author: &Author, path: &Bytes) -> Result<Self, AuthRefusal> {
+    pub(crate) fn for_writing(auth: &AuthStore, author: &Author, path: &Bytes) -> Result<Self, AuthRefusal> {
         Self::new(path, |(key, range_end)| auth.check_delete(author, &DeleteRangeRequest { key, range_end, prev_kv: false }))
     }
 
@@ -55,7 +55,7 @@ impl Scope {
     }
 
     /// Whether a file at `path` is permitted.
-    pub fn has_file(self, path: &[u8]) -> bool {
+    pub(crate) fn has_file(self, path: &[u8]) -> bool {
         self.file == Some(path.len()) || self.top.is_some_and(|top| path.len() > top)
     }
 }

@@ -34,7 +34,7 @@ pub use compression::{Compressor, Dictionaries, unpack_record, unpacked_len};
 pub use copy::StoreCopy;
 pub use lmdb::Lmdb;
 pub use long::{LongIndex, Pin};
-pub use overlay::{Generation, IndexKey, Latest, OverlayVersion, RecordRow};
+pub use overlay::{Generation, IndexKey, OverlayVersion};
 pub use table::{Table, Version};
 
 /// Ends the text of each error that means damaged data. Faults pass between threads as text, and

@@ -64,7 +64,7 @@ pub struct Latest {
 
 /// Changed rows of the small tables, meaning all tables but those of records and their index.
 /// `None` is a removed row.
-pub type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
+pub(crate) type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
 
 /// Changes of one transaction from which on [`Generation::expect_changes`] drops the table of latest
 /// versions. The generation is closed soon after this number.

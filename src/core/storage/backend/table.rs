@@ -93,7 +93,7 @@ impl Table {
 }
 
 /// In LMDB, [`Table::Record`] has a tree with its own name, and this one.
-pub const SECOND_RECORD_TREE: &str = "record2";
+pub(crate) const SECOND_RECORD_TREE: &str = "record2";
 /// Longest key that LMDB accepts in its default build.
 pub const BACKEND_KEY_BYTES_MAX: usize = 511;
 /// Bytes of an index key after the escaped key: the terminator and the inverted revision.

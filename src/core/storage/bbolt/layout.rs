@@ -12,47 +12,47 @@
 //! an element to its key.
 
 /// Size of a page header and of each element.
-pub const HEADER_BYTES: usize = 16;
-pub const ELEMENT_BYTES: usize = 16;
+pub(crate) const HEADER_BYTES: usize = 16;
+pub(crate) const ELEMENT_BYTES: usize = 16;
 /// Size of a bucket's value without an inline page.
-pub const BUCKET_BYTES: usize = 16;
+pub(crate) const BUCKET_BYTES: usize = 16;
 /// Page size of the files that we write. etcd on x86-64 uses the same.
-pub const PAGE_BYTES: usize = 4096;
+pub(crate) const PAGE_BYTES: usize = 4096;
 /// Largest page size that bbolt uses. The smallest is 1024.
-pub const PAGE_BYTES_MAX: u32 = 16 << 20;
-pub const PAGE_BYTES_MIN: u32 = 1024;
+pub(crate) const PAGE_BYTES_MAX: u32 = 16 << 20;
+pub(crate) const PAGE_BYTES_MIN: u32 = 1024;
 
-pub const BRANCH: u16 = 1;
-pub const LEAF: u16 = 2;
-pub const META: u16 = 4;
+pub(crate) const BRANCH: u16 = 1;
+pub(crate) const LEAF: u16 = 2;
+pub(crate) const META: u16 = 4;
 /// Flag of a leaf element whose value is a bucket.
-pub const IS_BUCKET: u32 = 1;
+pub(crate) const IS_BUCKET: u32 = 1;
 
 const MAGIC: u32 = 0xED0C_DAED;
-pub const VERSION: u32 = 2;
+pub(crate) const VERSION: u32 = 2;
 /// Size of a meta page's contents after the page header.
 const META_BYTES: usize = 64;
 /// Value of `freelist` if the free pages are not stored. bbolt finds them when it opens the file.
 const NO_FREELIST: u64 = u64::MAX;
 
 /// Reads an integer. The caller has checked the length.
-pub fn u16_at(bytes: &[u8], at: usize) -> u16 {
+pub(crate) fn u16_at(bytes: &[u8], at: usize) -> u16 {
     u16::from_le_bytes(bytes[at..at + 2].try_into().expect("two bytes"))
 }
 
 /// Like [`u16_at`].
-pub fn u32_at(bytes: &[u8], at: usize) -> u32 {
+pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
 }
 
 /// Like [`u16_at`].
-pub fn u64_at(bytes: &[u8], at: usize) -> u64 {
+pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
 }
 
 /// The beginning of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PageHeader {
+pub(crate) struct PageHeader {
     pub id: u64,
     pub flags: u16,
     pub count: u16,
@@ -60,7 +60,7 @@ pub struct PageHeader {
 }
 
 impl PageHeader {
-    pub fn encode(self) -> [u8; HEADER_BYTES] {
+    pub(crate) fn encode(self) -> [u8; HEADER_BYTES] {
         let mut out = [0; HEADER_BYTES];
         out[..8].copy_from_slice(&self.id.to_le_bytes());
         out[8..10].copy_from_slice(&self.flags.to_le_bytes());
@@ -70,14 +70,14 @@ impl PageHeader {
     }
 
     /// Decodes the first 16 bytes.
-    pub fn decode(bytes: &[u8]) -> Self {
+    pub(crate) fn decode(bytes: &[u8]) -> Self {
         Self { id: u64_at(bytes, 0), flags: u16_at(bytes, 8), count: u16_at(bytes, 10), overflow: u32_at(bytes, 12) }
     }
 }
 
 /// The contents of a meta page that matter to us.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Meta {
+pub(crate) struct Meta {
     pub page_bytes: u32,
     /// Page of the root bucket.
     pub root: u64,
@@ -88,7 +88,7 @@ pub struct Meta {
 
 /// Why the contents of a meta page are not valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MetaFault {
+pub(crate) enum MetaFault {
     /// There is no meta page here, or it is damaged.
     Invalid,
     /// It has another version of the format.
@@ -97,7 +97,7 @@ pub enum MetaFault {
 
 impl Meta {
     /// Encodes a whole meta page, including its header. Its id is the transaction id modulo 2.
-    pub fn encode_page(&self) -> Vec<u8> {
+    pub(crate) fn encode_page(&self) -> Vec<u8> {
         let header = PageHeader { id: self.txid % 2, flags: META, count: 0, overflow: 0 };
         let mut page = header.encode().to_vec();
         for int in [MAGIC, VERSION, self.page_bytes, 0] {
@@ -113,7 +113,7 @@ impl Meta {
     }
 
     /// Decodes the meta page that begins with these bytes.
-    pub fn decode_page(page: &[u8]) -> Result<Self, MetaFault> {
+    pub(crate) fn decode_page(page: &[u8]) -> Result<Self, MetaFault> {
         let body = page.get(HEADER_BYTES..HEADER_BYTES + META_BYTES).ok_or(MetaFault::Invalid)?;
         if u32_at(body, 0) != MAGIC {
             return Err(MetaFault::Invalid);

@@ -73,19 +73,19 @@ pub(super) struct Marker {
 
 impl Marker {
     /// Opens the mark of the log in `directory`, or creates one.
-    pub fn open(directory: &Path) -> Result<Self> {
+    pub(crate) fn open(directory: &Path) -> Result<Self> {
         let file = File::options().create(true).truncate(false).read(true).write(true).open(directory.join(NAME))?;
         let (count, mark) = slots(&file)?;
         Ok(Self { file, count, mark })
     }
 
     /// How far the log is durable.
-    pub fn mark(&self) -> Mark {
+    pub(crate) fn mark(&self) -> Mark {
         self.mark
     }
 
     /// Records that the log is durable up to `to`. The mark never moves back.
-    pub fn advance(&mut self, to: Mark) -> Result<()> {
+    pub(crate) fn advance(&mut self, to: Mark) -> Result<()> {
         if to <= self.mark {
             return Ok(());
         }
@@ -100,7 +100,7 @@ impl Marker {
     }
 
     /// Syncs the mark itself.
-    pub fn sync(&self) -> Result<()> {
+    pub(crate) fn sync(&self) -> Result<()> {
         self.file.sync_data()
     }
 }

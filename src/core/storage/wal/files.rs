@@ -39,7 +39,7 @@ type SystemWriter = <DefaultFileSystem as FileSystem>::Writer;
 pub(super) struct FirstFailure(Arc<OnceLock<String>>);
 
 impl FirstFailure {
-    pub fn get(&self) -> Option<&str> {
+    pub(crate) fn get(&self) -> Option<&str> {
         self.0.get().map(String::as_str)
     }
 
@@ -75,13 +75,13 @@ pub(super) struct LogFiles {
 
 impl LogFiles {
     /// Failures are recorded in `failure`. Each sync advances the durable mark.
-    pub fn new(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
+    pub(crate) fn new(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
         Self { system: DefaultFileSystem, failure, marker, read_only: false }
     }
 
     /// Files that are not changed. When the engine opens or closes a log, it truncates files: it
     /// removes an incomplete last record and preallocated space. Here this is only simulated.
-    pub fn read_only(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
+    pub(crate) fn read_only(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
         Self { read_only: true, ..Self::new(failure, marker) }
     }
 

@@ -42,7 +42,7 @@ impl MessageExt for Entries {
 }
 
 impl RawEntry {
-    pub fn new(entry: &LogEntry) -> Self {
+    pub(crate) fn new(entry: &LogEntry) -> Self {
         let mut head = [0; HEAD_BYTES];
         let mut rest = &mut head[..];
         rest.put_u8(entry.kind as u8);
@@ -59,7 +59,7 @@ impl RawEntry {
     }
 
     /// Decodes an entry that was read. The error says what is wrong with it.
-    pub fn into_entry(self) -> Result<LogEntry, String> {
+    pub(crate) fn into_entry(self) -> Result<LogEntry, String> {
         let word = |at: usize| u64::from_le_bytes(self.head[at..at + 8].try_into().expect("eight bytes"));
         let kind = LogKind::from_number(i32::from(self.head[0])).ok_or_else(|| format!("unknown kind {}", self.head[0]))?;
         let context = u32::from_le_bytes(self.head[17..].try_into().expect("four bytes")) as usize;

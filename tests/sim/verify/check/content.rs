@@ -19,7 +19,7 @@ use super::{
 
 /// The relation of an operation to the ledger, according to its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub(crate) enum Role {
     /// It created this revision.
     Made(i64),
     /// It changed no key and shows the state at this revision.
@@ -30,7 +30,7 @@ pub enum Role {
     Other,
 }
 
-pub fn role(operation: &Operation) -> Role {
+pub(crate) fn role(operation: &Operation) -> Role {
     let Some(answer) = operation.answer() else { return Role::Other };
     let changes = match (&operation.call, answer) {
         (Call::Put(_), Answer::Put(_)) => true,
@@ -59,7 +59,7 @@ fn wrote(txn: &TxnResponse) -> bool {
 }
 
 /// Calls `visit` for every operation in a transaction, of both branches and of nested transactions.
-pub fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request)) {
+pub(crate) fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request)) {
     for request in txn.success.iter().chain(&txn.failure).filter_map(|op: &RequestOp| op.request.as_ref()) {
         visit(request);
         if let Request::RequestTxn(nested) = request {
@@ -74,7 +74,7 @@ pub fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request)) {
 /// Source: etcd 3.7. A transaction of serializable ranges alone, or without operations, is
 /// read from the member's own state. Renewals and TTL queries carry the header of the member
 /// that answers.
-pub fn is_linearizable(call: &Call) -> bool {
+pub(crate) fn is_linearizable(call: &Call) -> bool {
     match call {
         Call::Range(range) => !range.serializable,
         Call::Txn(txn) => {
@@ -91,7 +91,7 @@ pub fn is_linearizable(call: &Call) -> bool {
 ///
 /// Revocations are missing here. Their changes are recognized as the end of a lease.
 #[derive(Debug, Default)]
-pub struct WriteIndex {
+pub(crate) struct WriteIndex {
     puts: OperationsBy<(Bytes, Bytes)>,
     /// Puts with `ignore_value`.
     value_keeping_puts: OperationsBy<Bytes>,
@@ -101,7 +101,7 @@ pub struct WriteIndex {
 }
 
 impl WriteIndex {
-    pub fn of(history: &History) -> Self {
+    pub(crate) fn of(history: &History) -> Self {
         let mut index_of_writes = Self::default();
         for (index, operation) in history.operations.iter().enumerate() {
             match &operation.call {
@@ -134,7 +134,7 @@ impl WriteIndex {
     }
 
     /// Returns the operations that would make the first of these changes, if they took effect.
-    pub fn possible_writers(&self, events: &[Event]) -> BTreeSet<usize> {
+    pub(crate) fn possible_writers(&self, events: &[Event]) -> BTreeSet<usize> {
         let Some((first, kv)) = events.first().and_then(|event| Some((event, event.kv.as_ref()?))) else {
             return BTreeSet::new();
         };
@@ -152,7 +152,7 @@ impl WriteIndex {
 
 /// Creates the leases that a request names in the model. Whether they exist is checked
 /// in [`super::lease`].
-pub fn assume_leases(model: &mut Model, call: &Call) {
+pub(crate) fn assume_leases(model: &mut Model, call: &Call) {
     match call {
         Call::Put(put) if put.lease != 0 => model.assume_lease(put.lease),
         Call::LeaseRevoke(revoke) => model.assume_lease(revoke.id),

@@ -29,12 +29,12 @@ use super::{
     pairing::pair,
 };
 
-pub const LOST: &str = "what was acknowledged is in the ledger";
-pub const WRONG_EFFECT: &str = "an operation does what was requested, on the state before it";
-pub const ANSWER: &str = "an answer is taken from the state at its revision";
-pub const TWICE: &str = "a revision is made by one operation, and an operation makes one revision";
-pub const UNREQUESTED: &str = "every change was requested";
-pub const REFUSED_BUT_APPLIED: &str = "what was refused or failed has no effect";
+pub(crate) const LOST: &str = "what was acknowledged is in the ledger";
+pub(crate) const WRONG_EFFECT: &str = "an operation does what was requested, on the state before it";
+pub(crate) const ANSWER: &str = "an answer is taken from the state at its revision";
+pub(crate) const TWICE: &str = "a revision is made by one operation, and an operation makes one revision";
+pub(crate) const UNREQUESTED: &str = "every change was requested";
+pub(crate) const REFUSED_BUT_APPLIED: &str = "what was refused or failed has no effect";
 
 /// The cause of a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Effects {
     }
 }
 
-pub fn check(history: &History, known: &ObservedRevisions) -> (Effects, Vec<Finding>) {
+pub(crate) fn check(history: &History, known: &ObservedRevisions) -> (Effects, Vec<Finding>) {
     let mut replay = Replay::new(history, known);
     replay.check_reads(1);
     for revision in &history.ledger.revisions {

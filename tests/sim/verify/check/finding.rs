@@ -26,13 +26,13 @@ impl fmt::Display for Finding {
 
 /// Collects findings, with a limit for each rule.
 #[derive(Debug, Default)]
-pub struct Findings {
+pub(crate) struct Findings {
     findings: Vec<Finding>,
     count: BTreeMap<&'static str, usize>,
 }
 
 impl Findings {
-    pub fn add(&mut self, rule: &'static str, text: impl FnOnce() -> String) {
+    pub(crate) fn add(&mut self, rule: &'static str, text: impl FnOnce() -> String) {
         let count = self.count.entry(rule).or_default();
         *count += 1;
         if *count <= FINDINGS_PER_RULE_MAX {
@@ -40,12 +40,12 @@ impl Findings {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.findings.is_empty()
     }
 
     /// Returns the findings, followed by the number of omitted ones for each rule.
-    pub fn into_vec(mut self) -> Vec<Finding> {
+    pub(crate) fn into_vec(mut self) -> Vec<Finding> {
         for (rule, count) in self.count {
             if count > FINDINGS_PER_RULE_MAX {
                 self.findings.push(Finding { rule, text: format!("and {} more", count - FINDINGS_PER_RULE_MAX) });
@@ -56,12 +56,12 @@ impl Findings {
 }
 
 /// Formats a time in seconds.
-pub fn seconds(moment: Moment) -> String {
+pub(crate) fn seconds(moment: Moment) -> String {
     format!("{}.{:06}s", moment / 1_000_000_000, moment % 1_000_000_000 / 1000)
 }
 
 /// Describes an operation in one line.
-pub fn operation(history: &History, index: usize) -> String {
+pub(crate) fn operation(history: &History, index: usize) -> String {
     let Operation { client, member, call, begun, ended, outcome } = &history.operations[index];
     let (begun, ended) = (seconds(*begun), seconds(*ended));
     let outcome = match outcome {
@@ -73,7 +73,7 @@ pub fn operation(history: &History, index: usize) -> String {
 }
 
 /// Truncates a long text.
-pub fn short(text: &str) -> String {
+pub(crate) fn short(text: &str) -> String {
     match text.char_indices().nth(TEXT_CHARS_MAX) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text.to_owned(),

@@ -11,10 +11,10 @@ use super::{
     finding::{Finding, Findings},
 };
 
-pub const EQUAL: &str = "members have equal hashes at equal revision and compact revision";
-pub const RIGHT: &str = "a hash is that of the ledger";
+pub(crate) const EQUAL: &str = "members have equal hashes at equal revision and compact revision";
+pub(crate) const RIGHT: &str = "a hash is that of the ledger";
 
-pub fn check(history: &History, past: &Past) -> Vec<Finding> {
+pub(crate) fn check(history: &History, past: &Past) -> Vec<Finding> {
     let mut findings = Findings::default();
     let mut first: BTreeMap<(i64, i64), ObservedHash> = BTreeMap::new();
     for seen in &history.hashes {

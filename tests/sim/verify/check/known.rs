@@ -65,7 +65,7 @@ impl ObservedRevisions {
     }
 
     /// Returns when this revision or a higher one was first seen.
-    pub fn first_seen(&self, revision: i64) -> Option<Moment> {
+    pub(crate) fn first_seen(&self, revision: i64) -> Option<Moment> {
         let at = self.seen.partition_point(|seen| seen.revision < revision);
         self.seen.get(at).map(|seen| seen.at)
     }
@@ -73,7 +73,7 @@ impl ObservedRevisions {
 
 /// Compactions that clients requested, over time.
 #[derive(Debug, Default)]
-pub struct Compactions {
+pub(crate) struct Compactions {
     /// Time of the request and the highest revision requested until then. Both rise.
     requested: Vec<(Moment, i64)>,
     /// Time of the response, revision, and index of the operation. Time and revision rise.
@@ -81,7 +81,7 @@ pub struct Compactions {
 }
 
 impl Compactions {
-    pub fn of(history: &History) -> Self {
+    pub(crate) fn of(history: &History) -> Self {
         let (mut requested, mut confirmed) = (Vec::new(), Vec::new());
         for (index, operation) in history.operations.iter().enumerate() {
             let Call::Compact(request) = &operation.call else { continue };
@@ -104,13 +104,13 @@ impl Compactions {
     }
 
     /// Returns the highest compact revision that is possible at `moment`.
-    pub fn possible(&self, moment: Moment) -> Option<i64> {
+    pub(crate) fn possible(&self, moment: Moment) -> Option<i64> {
         let at = self.requested.partition_point(|(begun, _)| *begun <= moment);
         self.requested[..at].last().map(|(_, revision)| *revision)
     }
 
     /// Returns the compact revision that was confirmed before `moment`, and by which operation.
-    pub fn certain(&self, moment: Moment) -> Option<(i64, usize)> {
+    pub(crate) fn certain(&self, moment: Moment) -> Option<(i64, usize)> {
         let at = self.confirmed.partition_point(|(ended, _, _)| *ended < moment);
         self.confirmed[..at].last().map(|(_, revision, index)| (*revision, *index))
     }

@@ -26,11 +26,11 @@ use super::{
     options::{Options, Quiet},
 };
 
-pub const EARLY: &str = "a lease does not expire before the reported deadline";
-pub const REVIVED: &str = "an expired or revoked lease stays expired";
-pub const REVOKED: &str = "revoking a lease deletes all of its keys";
-pub const NOT_EXPIRED: &str = "a lease that is not renewed expires";
-pub const TERMS: &str = "a lease has the id and TTL of its request";
+pub(crate) const EARLY: &str = "a lease does not expire before the reported deadline";
+pub(crate) const REVIVED: &str = "an expired or revoked lease stays expired";
+pub(crate) const REVOKED: &str = "revoking a lease deletes all of its keys";
+pub(crate) const NOT_EXPIRED: &str = "a lease that is not renewed expires";
+pub(crate) const TERMS: &str = "a lease has the id and TTL of its request";
 
 const SECOND: Moment = 1_000_000_000;
 

@@ -11,11 +11,11 @@ use super::{
     finding::{Finding, Findings},
 };
 
-pub const NUMBERS: &str = "revisions follow each other without a gap";
-pub const EMPTY: &str = "a revision changes something";
-pub const FIELDS: &str = "a change has the revisions and the version that follow from what was before";
+pub(crate) const NUMBERS: &str = "revisions follow each other without a gap";
+pub(crate) const EMPTY: &str = "a revision changes something";
+pub(crate) const FIELDS: &str = "a change has the revisions and the version that follow from what was before";
 
-pub fn check(ledger: &Ledger) -> Vec<Finding> {
+pub(crate) fn check(ledger: &Ledger) -> Vec<Finding> {
     let mut findings = Findings::default();
     // The create revision and the version of each existing key.
     let mut existing: BTreeMap<Bytes, (i64, i64)> = BTreeMap::new();

@@ -15,25 +15,25 @@
 //! Together, `ledger`, `effects` and `order` check strict serializability.
 
 mod content;
-pub mod effects;
+pub(crate) mod effects;
 mod finding;
-pub mod hashes;
+pub(crate) mod hashes;
 mod known;
 pub mod lease;
-pub mod ledger;
+pub(crate) mod ledger;
 mod options;
-pub mod order;
+pub(crate) mod order;
 mod pairing;
 #[cfg(test)]
 mod random_tests;
-pub mod register;
-pub mod starts;
+pub(crate) mod register;
+pub(crate) mod starts;
 #[cfg(test)]
 pub(super) mod testing;
 #[cfg(test)]
 mod tests;
 pub mod users;
-pub mod watch;
+pub(crate) mod watch;
 
 use std::fmt;
 

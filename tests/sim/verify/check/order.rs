@@ -19,12 +19,12 @@ use super::{
     finding::{self, Finding, Findings, seconds},
     known::{Compactions, ObservedRevisions, Witness},
 };
-pub const STALE: &str = "a read sees what anyone had seen before it began";
-pub const UNORDERED: &str = "a write comes after everything that anyone had seen before it began";
-pub const COMPACTED: &str = "history below a compaction is unreadable once it is answered";
-pub const REFUSED: &str = "a refusal has its reason in the state";
+pub(crate) const STALE: &str = "a read sees what anyone had seen before it began";
+pub(crate) const UNORDERED: &str = "a write comes after everything that anyone had seen before it began";
+pub(crate) const COMPACTED: &str = "history below a compaction is unreadable once it is answered";
+pub(crate) const REFUSED: &str = "a refusal has its reason in the state";
 
-pub fn check(history: &History, known: &ObservedRevisions, external_compaction: bool) -> Vec<Finding> {
+pub(crate) fn check(history: &History, known: &ObservedRevisions, external_compaction: bool) -> Vec<Finding> {
     let mut findings = Findings::default();
     let compactions = Compactions::of(history);
     for (index, operation) in history.operations.iter().enumerate() {

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 ///
 /// Uses augmenting paths: if all partners of an item are taken, one of the items that hold them is
 /// moved to another partner.
-pub fn pair(choices: &[Vec<usize>]) -> Vec<Option<usize>> {
+pub(crate) fn pair(choices: &[Vec<usize>]) -> Vec<Option<usize>> {
     let mut taken: HashMap<usize, usize> = HashMap::new();
     for item in 0..choices.len() {
         assign(item, choices, &mut taken, &mut HashSet::new());

@@ -11,9 +11,9 @@ use super::{
     known::ObservedRevisions,
 };
 
-pub const BEHIND: &str = "a member that has started is not behind what was seen before";
+pub(crate) const BEHIND: &str = "a member that has started is not behind what was seen before";
 
-pub fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding> {
+pub(crate) fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding> {
     let mut findings = Findings::default();
     for (index, operation) in history.operations.iter().enumerate() {
         let Some((start, floor)) = revision_before_start(history, known, operation.member, operation.begun) else { continue };

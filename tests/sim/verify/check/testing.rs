@@ -17,13 +17,13 @@ use super::super::{
 };
 
 /// One millisecond.
-pub const MS: Moment = 1_000_000;
+pub(crate) const MS: Moment = 1_000_000;
 /// The duration of each operation, and the pause between two of them.
-pub const STEP: Moment = 10 * MS;
+pub(crate) const STEP: Moment = 10 * MS;
 
 /// A run under construction. The model answers one request after another.
 #[derive(Debug, Default)]
-pub struct Run {
+pub(crate) struct Run {
     pub model: Model,
     pub operations: Vec<Operation>,
     pub streams: Vec<WatchStream>,
@@ -39,86 +39,86 @@ impl Run {
     }
 
     /// Records a request with the model's response.
-    pub fn ok(&mut self, call: Call) -> usize {
+    pub(crate) fn ok(&mut self, call: Call) -> usize {
         let answer = self.model.apply(&call).unwrap();
         self.record(call, Outcome::Answered(answer))
     }
 
     /// Records a request with the model's refusal.
-    pub fn refused(&mut self, call: Call) -> usize {
+    pub(crate) fn refused(&mut self, call: Call) -> usize {
         let refusal = self.model.apply(&call).unwrap_err();
         self.record(call, Outcome::Refused(refusal.to_owned()))
     }
 
     /// Applies a request whose client receives no response.
-    pub fn applied_without_answer(&mut self, call: Call) -> usize {
+    pub(crate) fn applied_without_answer(&mut self, call: Call) -> usize {
         let index = self.record(call, Outcome::Unknown("time out".to_owned()));
         self.model.apply(&self.operations[index].call).unwrap();
         index
     }
 
     /// Records a request that neither takes effect nor receives a response.
-    pub fn dropped(&mut self, call: Call) -> usize {
+    pub(crate) fn dropped(&mut self, call: Call) -> usize {
         self.record(call, Outcome::Unknown("time out".to_owned()))
     }
 
     /// Applies a change that no client requested.
-    pub fn apply_without_client(&mut self, call: Call) {
+    pub(crate) fn apply_without_client(&mut self, call: Call) {
         self.model.apply(&call).unwrap();
     }
 
-    pub fn history(self) -> History {
+    pub(crate) fn history(self) -> History {
         let ledger = Ledger { revisions: self.model.past().revisions().to_vec() };
         History { operations: self.operations, streams: self.streams, ledger, ..History::default() }
     }
 }
 
-pub fn bytes(text: &str) -> Bytes {
+pub(crate) fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
-pub fn put(key: &str, value: &str) -> Call {
+pub(crate) fn put(key: &str, value: &str) -> Call {
     leased(key, value, 0)
 }
 
-pub fn leased(key: &str, value: &str, lease: i64) -> Call {
+pub(crate) fn leased(key: &str, value: &str, lease: i64) -> Call {
     Call::Put(PutRequest { key: bytes(key), value: bytes(value), lease, ..PutRequest::default() })
 }
 
-pub fn delete(key: &str, end: &str) -> Call {
+pub(crate) fn delete(key: &str, end: &str) -> Call {
     Call::DeleteRange(DeleteRangeRequest { key: bytes(key), range_end: bytes(end), prev_kv: false })
 }
 
-pub fn get(key: &str, end: &str) -> Call {
+pub(crate) fn get(key: &str, end: &str) -> Call {
     get_at(key, end, 0)
 }
 
-pub fn get_at(key: &str, end: &str, revision: i64) -> Call {
+pub(crate) fn get_at(key: &str, end: &str, revision: i64) -> Call {
     Call::Range(RangeRequest { key: bytes(key), range_end: bytes(end), revision, ..RangeRequest::default() })
 }
 
-pub fn serializable(key: &str) -> Call {
+pub(crate) fn serializable(key: &str) -> Call {
     Call::Range(RangeRequest { key: bytes(key), serializable: true, ..RangeRequest::default() })
 }
 
-pub fn compact(revision: i64) -> Call {
+pub(crate) fn compact(revision: i64) -> Call {
     Call::Compact(CompactionRequest { revision, physical: false })
 }
 
-pub fn grant(id: i64, ttl: i64) -> Call {
+pub(crate) fn grant(id: i64, ttl: i64) -> Call {
     Call::LeaseGrant(LeaseGrantRequest { ttl, id })
 }
 
-pub fn revoke(id: i64) -> Call {
+pub(crate) fn revoke(id: i64) -> Call {
     Call::LeaseRevoke(LeaseRevokeRequest { id })
 }
 
-pub fn keep_alive(id: i64) -> Call {
+pub(crate) fn keep_alive(id: i64) -> Call {
     Call::LeaseKeepAlive(LeaseKeepAliveRequest { id })
 }
 
 /// Puts `then` if the key has this value. Otherwise reads the key.
-pub fn swap(key: &str, value: &str, then: &str) -> Call {
+pub(crate) fn swap(key: &str, value: &str, then: &str) -> Call {
     let compare = Compare {
         result: CompareResult::Equal.into(),
         target: CompareTarget::Value.into(),
@@ -140,7 +140,7 @@ fn op(request: Request) -> Vec<RequestOp> {
 }
 
 /// Puts several keys in one transaction.
-pub fn put_all(pairs: &[(&str, &str)]) -> Call {
+pub(crate) fn put_all(pairs: &[(&str, &str)]) -> Call {
     let put = |(key, value): &(&str, &str)| PutRequest { key: bytes(key), value: bytes(value), ..PutRequest::default() };
     let success = pairs.iter().flat_map(|pair| op(Request::RequestPut(put(pair)))).collect();
     Call::Txn(TxnRequest { compare: vec![], success, failure: vec![] })
@@ -148,19 +148,19 @@ pub fn put_all(pairs: &[(&str, &str)]) -> Call {
 
 impl History {
     /// The response to an operation, for introducing a mistake.
-    pub fn answer_mut(&mut self, index: usize) -> &mut Answer {
+    pub(crate) fn answer_mut(&mut self, index: usize) -> &mut Answer {
         let Outcome::Answered(answer) = &mut self.operations[index].outcome else { panic!("{index} was not answered") };
         answer
     }
 
     /// The keys found by a range, for introducing a mistake.
-    pub fn kvs_mut(&mut self, index: usize) -> &mut Vec<KeyValue> {
+    pub(crate) fn kvs_mut(&mut self, index: usize) -> &mut Vec<KeyValue> {
         let Answer::Range(range) = self.answer_mut(index) else { panic!("{index} is no range") };
         &mut range.kvs
     }
 
     /// The events of a revision in the ledger, for introducing a mistake.
-    pub fn events_mut(&mut self, revision: i64) -> &mut Vec<Event> {
+    pub(crate) fn events_mut(&mut self, revision: i64) -> &mut Vec<Event> {
         &mut self.ledger.revisions[revision as usize - 2].events
     }
 }

@@ -27,23 +27,23 @@ use super::{
     options::Options,
 };
 
-pub const CREATED: &str = "a watcher is created as requested, before anything else arrives";
-pub const ORDER: &str = "watch events come once and in order";
-pub const GAP: &str = "no watch event is left out";
-pub const SPLIT: &str = "the events of a revision come in one response";
-pub const EVENT: &str = "a watch event matches the watcher's request";
-pub const BOOKMARK: &str = "a watch header does not go back, nor ahead of what was delivered";
-pub const CANCELED: &str = "a watcher is canceled for compaction only if it needs compacted history";
+pub(crate) const CREATED: &str = "a watcher is created as requested, before anything else arrives";
+pub(crate) const ORDER: &str = "watch events come once and in order";
+pub(crate) const GAP: &str = "no watch event is left out";
+pub(crate) const SPLIT: &str = "the events of a revision come in one response";
+pub(crate) const EVENT: &str = "a watch event matches the watcher's request";
+pub(crate) const BOOKMARK: &str = "a watch header does not go back, nor ahead of what was delivered";
+pub(crate) const CANCELED: &str = "a watcher is canceled for compaction only if it needs compacted history";
 
 /// The result of the check.
 #[derive(Debug, Default)]
-pub struct Watched {
+pub(crate) struct Watched {
     pub findings: Vec<Finding>,
     pub watchers: usize,
     pub events: usize,
 }
 
-pub fn check(history: &History, past: &Past, options: &Options) -> Watched {
+pub(crate) fn check(history: &History, past: &Past, options: &Options) -> Watched {
     let compactions = Compactions::of(history);
     let mut findings = Findings::default();
     let (mut watchers, mut events) = (0, 0);

@@ -9,7 +9,7 @@ use quorate_proto::mvccpb::{KeyValue, event::EventType};
 use super::Past;
 
 /// The position of a record: its main revision, and its index among the changes of that revision.
-pub type Position = (i64, i64);
+pub(crate) type Position = (i64, i64);
 
 /// A change as etcd stores it.
 struct Record<'a> {

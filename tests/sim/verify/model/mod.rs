@@ -40,10 +40,10 @@ pub use range::range;
 /// The error texts of refusals. They are the same as in etcd.
 pub mod refusal {
     pub const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
-    pub const FUTURE_REVISION: &str = "etcdserver: mvcc: required revision is a future revision";
-    pub const KEY_NOT_FOUND: &str = "etcdserver: key not found";
+    pub(crate) const FUTURE_REVISION: &str = "etcdserver: mvcc: required revision is a future revision";
+    pub(crate) const KEY_NOT_FOUND: &str = "etcdserver: key not found";
     pub const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
-    pub const LEASE_EXISTS: &str = "etcdserver: lease already exists";
+    pub(crate) const LEASE_EXISTS: &str = "etcdserver: lease already exists";
 }
 
 /// The store with its complete history.
@@ -208,19 +208,19 @@ impl Model {
     }
 
     /// Creates the lease if it does not exist, for callers that check leases separately.
-    pub fn assume_lease(&mut self, lease: i64) {
+    pub(crate) fn assume_lease(&mut self, lease: i64) {
         self.leases.entry(lease).or_default();
     }
 
     /// Returns the changes that a request would make now, if any.
-    pub fn preview(&mut self, call: &Call) -> Option<Vec<Event>> {
+    pub(crate) fn preview(&mut self, call: &Call) -> Option<Vec<Event>> {
         let before = self.revision();
         self.apply(call).ok()?;
         (self.revision() > before).then(|| self.past.undo()).flatten().map(|undone| undone.events)
     }
 
     /// Removes the newest revision. Leases do not change.
-    pub fn undo(&mut self) {
+    pub(crate) fn undo(&mut self) {
         self.past.undo();
     }
 

@@ -67,7 +67,7 @@ impl Past {
     }
 
     /// Whether the next revision has any changes yet.
-    pub fn has_changes(&self) -> bool {
+    pub(crate) fn has_changes(&self) -> bool {
         !self.pending.is_empty()
     }
 
@@ -107,7 +107,7 @@ impl Past {
     }
 
     /// Removes the newest revision.
-    pub fn undo(&mut self) -> Option<LedgerRevision> {
+    pub(crate) fn undo(&mut self) -> Option<LedgerRevision> {
         let undone = self.committed.pop()?;
         for kv in undone.events.iter().filter_map(|event| event.kv.as_ref()) {
             if let Some(versions) = self.keys.get_mut(&kv.key) {

@@ -22,19 +22,19 @@ use super::super::{
 /// The error texts of refusals that concern users. They are the same as in etcd.
 pub mod refusal {
     pub const USER_EMPTY: &str = "etcdserver: user name is empty";
-    pub const USER_EXISTS: &str = "etcdserver: user name already exists";
-    pub const USER_NOT_FOUND: &str = "etcdserver: user name not found";
+    pub(crate) const USER_EXISTS: &str = "etcdserver: user name already exists";
+    pub(crate) const USER_NOT_FOUND: &str = "etcdserver: user name not found";
     pub const ROLE_EXISTS: &str = "etcdserver: role name already exists";
-    pub const ROLE_NOT_FOUND: &str = "etcdserver: role name not found";
-    pub const ROLE_NOT_GRANTED: &str = "etcdserver: role is not granted to the user";
-    pub const PERMISSION_NOT_GRANTED: &str = "etcdserver: permission is not granted to the role";
+    pub(crate) const ROLE_NOT_FOUND: &str = "etcdserver: role name not found";
+    pub(crate) const ROLE_NOT_GRANTED: &str = "etcdserver: role is not granted to the user";
+    pub(crate) const PERMISSION_NOT_GRANTED: &str = "etcdserver: permission is not granted to the role";
     pub const PERMISSION_DENIED: &str = "etcdserver: permission denied";
     pub const OLD_REVISION: &str = "etcdserver: revision of auth store is old";
-    pub const INVALID_MANAGEMENT: &str = "etcdserver: invalid auth management";
+    pub(crate) const INVALID_MANAGEMENT: &str = "etcdserver: invalid auth management";
     pub const INVALID_TOKEN: &str = "etcdserver: invalid auth token";
     pub const NO_ROOT_USER: &str = "etcdserver: root user does not exist";
     pub const NO_ROOT_ROLE: &str = "etcdserver: root user does not have root role";
-    pub const NOT_ENABLED: &str = "etcdserver: authentication is not enabled";
+    pub(crate) const NOT_ENABLED: &str = "etcdserver: authentication is not enabled";
     pub const LOGIN_FAILED: &str = "etcdserver: authentication failed, invalid user ID or password";
 }
 use refusal::{

@@ -14,7 +14,7 @@ use crate::security::tls;
 
 /// An algorithm for signing, with its counterpart for verifying.
 #[derive(Clone, Copy)]
-pub enum Algorithm {
+pub(crate) enum Algorithm {
     /// One secret both signs and verifies.
     Hmac(hmac::Algorithm),
     Rsa(&'static dyn RsaEncoding, &'static dyn VerificationAlgorithm),
@@ -23,7 +23,7 @@ pub enum Algorithm {
 }
 
 /// All algorithms, by their names in tokens and flags.
-pub static ALGORITHMS: [(&str, Algorithm); 13] = [
+pub(crate) static ALGORITHMS: [(&str, Algorithm); 13] = [
     ("RS256", Algorithm::Rsa(&signature::RSA_PKCS1_SHA256, &signature::RSA_PKCS1_2048_8192_SHA256)),
     ("RS384", Algorithm::Rsa(&signature::RSA_PKCS1_SHA384, &signature::RSA_PKCS1_2048_8192_SHA384)),
     ("RS512", Algorithm::Rsa(&signature::RSA_PKCS1_SHA512, &signature::RSA_PKCS1_2048_8192_SHA512)),
@@ -41,7 +41,7 @@ pub static ALGORITHMS: [(&str, Algorithm); 13] = [
 
 /// Why a file has no usable key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum KeyError {
+pub(crate) enum KeyError {
     #[error("it contains no key, or an encrypted one")]
     Missing,
     #[error("the key is damaged, or not for this sign-method")]
@@ -49,7 +49,7 @@ pub enum KeyError {
 }
 
 /// The key that signs tokens.
-pub enum PrivateKey {
+pub(crate) enum PrivateKey {
     Hmac(hmac::Key),
     Rsa(RsaKeyPair, &'static dyn RsaEncoding),
     Ecdsa(EcdsaKeyPair),
@@ -57,7 +57,7 @@ pub enum PrivateKey {
 }
 
 /// The key that verifies tokens.
-pub enum PublicKey {
+pub(crate) enum PublicKey {
     Hmac(hmac::Key),
     Parsed(ParsedPublicKey),
 }
@@ -67,7 +67,7 @@ impl Algorithm {
     ///
     /// # Errors
     /// See [`KeyError`].
-    pub fn private_key(self, text: &[u8]) -> Result<PrivateKey, KeyError> {
+    pub(crate) fn private_key(self, text: &[u8]) -> Result<PrivateKey, KeyError> {
         let der = || first_section(text, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"]).map(|(_, der)| der);
         Ok(match self {
             // An empty secret would let anyone sign tokens.
@@ -87,7 +87,7 @@ impl Algorithm {
     ///
     /// # Errors
     /// See [`KeyError`].
-    pub fn public_key(self, text: &[u8]) -> Result<Option<PublicKey>, KeyError> {
+    pub(crate) fn public_key(self, text: &[u8]) -> Result<Option<PublicKey>, KeyError> {
         let Some(verification) = self.verification() else { return Ok(None) };
         let (kind, mut der) = first_section(text, &["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"])?;
         if kind == "CERTIFICATE" {
@@ -100,7 +100,7 @@ impl Algorithm {
     ///
     /// # Errors
     /// [`KeyError::Unusable`] if the key is for another algorithm.
-    pub fn public_half(self, key: &PrivateKey) -> Result<PublicKey, KeyError> {
+    pub(crate) fn public_half(self, key: &PrivateKey) -> Result<PublicKey, KeyError> {
         let public = match key {
             PrivateKey::Hmac(key) => return Ok(PublicKey::Hmac(key.clone())),
             PrivateKey::Rsa(pair, _) => pair.public_key().as_ref(),
@@ -125,7 +125,7 @@ impl PrivateKey {
     ///
     /// # Errors
     /// If the library fails, which it does not explain.
-    pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Unspecified> {
+    pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Unspecified> {
         let random = SystemRandom::new();
         Ok(match self {
             Self::Hmac(key) => hmac::sign(key, message).as_ref().to_vec(),
@@ -142,7 +142,7 @@ impl PrivateKey {
 
 impl PublicKey {
     /// Returns whether the signature of a message is valid.
-    pub fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
+    pub(crate) fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
         match self {
             Self::Hmac(key) => hmac::verify(key, message, signature).is_ok(),
             Self::Parsed(key) => key.verify_sig(message, signature).is_ok(),

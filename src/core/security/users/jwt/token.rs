@@ -37,7 +37,7 @@ fn seconds<'de, D: Deserializer<'de>>(date: D) -> Result<Option<f64>, D::Error> 
 ///
 /// # Errors
 /// [`SignError::Internal`].
-pub fn encode(claims: &impl Serialize, algorithm: &str, key: &PrivateKey) -> Result<String, SignError> {
+pub(crate) fn encode(claims: &impl Serialize, algorithm: &str, key: &PrivateKey) -> Result<String, SignError> {
     let internal = |error: &dyn std::fmt::Display| SignError::Internal(error.to_string());
     let header = serde_json::json!({"typ": "JWT", "alg": algorithm}).to_string();
     let claims = serde_json::to_vec(claims).map_err(|error| internal(&error))?;
@@ -50,7 +50,12 @@ pub fn encode(claims: &impl Serialize, algorithm: &str, key: &PrivateKey) -> Res
 ///
 /// # Errors
 /// The reason, for the server's log.
-pub fn decode<C: DeserializeOwned>(token: &str, algorithm: &str, key: &PublicKey, unix_secs: u64) -> Result<C, &'static str> {
+pub(crate) fn decode<C: DeserializeOwned>(
+    token: &str,
+    algorithm: &str,
+    key: &PublicKey,
+    unix_secs: u64,
+) -> Result<C, &'static str> {
     let (signed, signature) = token.rsplit_once('.').ok_or("not a token")?;
     let (header, claims) = signed.split_once('.').ok_or("not a token")?;
     let bytes = |part: &str| BASE64.decode(part).map_err(|_| "not in base64url");

@@ -25,7 +25,7 @@ pub(super) struct QueuedChanges(VecDeque<(Instant, ProposedChange)>);
 
 impl QueuedChanges {
     /// Returns whether the change fits.
-    pub fn push(&mut self, deadline: Instant, change: ProposedChange) -> bool {
+    pub(crate) fn push(&mut self, deadline: Instant, change: ProposedChange) -> bool {
         let fits = self.0.len() < CHANGES_MAX;
         if fits {
             self.0.push_back((deadline, change));
@@ -34,7 +34,7 @@ impl QueuedChanges {
     }
 
     /// Offers changes in order until one is refused. Returns whether any was accepted.
-    pub fn offer(&mut self, mut take: impl FnMut(MembershipChange, Bytes) -> Result<(), ProposeError>) -> bool {
+    pub(crate) fn offer(&mut self, mut take: impl FnMut(MembershipChange, Bytes) -> Result<(), ProposeError>) -> bool {
         let mut taken = false;
         while let Some((_, next)) = self.0.front() {
             if take(next.change, next.context.clone()).is_err() {
@@ -47,12 +47,12 @@ impl QueuedChanges {
     }
 
     /// Removes expired changes and returns their ids.
-    pub fn expire(&mut self, now: Instant) -> Vec<u64> {
+    pub(crate) fn expire(&mut self, now: Instant) -> Vec<u64> {
         let expired = self.0.iter().take_while(|(deadline, _)| *deadline <= now).count();
         self.0.drain(..expired).map(|(_, change)| change.id).collect()
     }
 
-    pub fn drain(&mut self) -> impl Iterator<Item = u64> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {
         std::mem::take(&mut self.0).into_iter().map(|(_, change)| change.id)
     }
 }

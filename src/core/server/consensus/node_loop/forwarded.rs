@@ -22,37 +22,37 @@ pub(super) struct ForwardedProposals {
 
 impl ForwardedProposals {
     /// Whether proposals of this size may be forwarded now. One above the limit is forwarded alone.
-    pub fn has_capacity_for(&self, proposals: &[Bytes]) -> bool {
+    pub(crate) fn has_capacity_for(&self, proposals: &[Bytes]) -> bool {
         let bytes: usize = proposals.iter().map(Bytes::len).sum();
         let fits = self.in_flight.len() + proposals.len() <= FORWARDED_MAX && self.bytes + bytes <= FORWARDED_BYTES_MAX;
         fits || self.in_flight.is_empty()
     }
 
-    pub fn add(&mut self, id: u64, bytes: usize, deadline: Instant) {
+    pub(crate) fn add(&mut self, id: u64, bytes: usize, deadline: Instant) {
         self.bytes += bytes;
         if let Some((_, earlier)) = self.in_flight.insert(id, (deadline, bytes)) {
             self.bytes -= earlier;
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.in_flight.is_empty()
     }
 
     /// Stops counting a committed proposal. Ids of other members are ignored.
-    pub fn committed(&mut self, id: u64) {
+    pub(crate) fn committed(&mut self, id: u64) {
         if let Some((_, bytes)) = self.in_flight.remove(&id) {
             self.bytes -= bytes;
         }
     }
 
     /// Stops counting proposals whose deadline has passed.
-    pub fn expire(&mut self, now: Instant) {
+    pub(crate) fn expire(&mut self, now: Instant) {
         self.in_flight.retain(|_, (deadline, _)| *deadline > now);
         self.bytes = self.in_flight.values().map(|(_, bytes)| bytes).sum();
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
 }

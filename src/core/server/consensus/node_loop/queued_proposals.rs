@@ -44,7 +44,7 @@ pub(super) struct QueuedProposals {
 impl QueuedProposals {
     /// Returns whether the proposal fits. Forwarded proposals have separate capacity, which this
     /// member's clients cannot use.
-    pub fn push(&mut self, deadline: Instant, id: u64, data: Bytes) -> bool {
+    pub(crate) fn push(&mut self, deadline: Instant, id: u64, data: Bytes) -> bool {
         let followers = if id == 0 { FOLLOWERS_MAX } else { 0 };
         let bytes_max = OWN_BYTES_MAX + followers * FORWARDED_BYTES_MAX;
         if self.data.len() >= OWN_MAX + followers * FORWARDED_MAX || self.bytes + data.len() > bytes_max {
@@ -58,7 +58,7 @@ impl QueuedProposals {
 
     /// Offers batches with their deadlines and ids until one is refused. Returns whether any was
     /// accepted.
-    pub fn offer(&mut self, take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool) -> bool {
+    pub(crate) fn offer(&mut self, take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool) -> bool {
         if self.data.is_empty() {
             return false;
         }
@@ -71,13 +71,13 @@ impl QueuedProposals {
 
     /// Removes expired proposals and returns their ids. All have the same timeout, so they are at
     /// the front.
-    pub fn expire(&mut self, now: Instant) -> Vec<u64> {
+    pub(crate) fn expire(&mut self, now: Instant) -> Vec<u64> {
         let expired = self.owners.iter().take_while(|(deadline, _)| *deadline <= now).count();
         self.bytes -= self.data.drain(..expired).map(|data| data.len()).sum::<usize>();
         self.owners.drain(..expired).map(|(_, id)| id).collect()
     }
 
-    pub fn drain(&mut self) -> impl Iterator<Item = u64> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {
         self.data.clear();
         self.bytes = 0;
         std::mem::take(&mut self.owners).into_iter().map(|(_, id)| id)

@@ -38,13 +38,13 @@ struct Round {
 
 impl PendingReads {
     /// Adds newly arrived reads.
-    pub fn take(&mut self, arrived: &mut Vec<ReadWaiter>) {
+    pub(crate) fn take(&mut self, arrived: &mut Vec<ReadWaiter>) {
         self.waiting.append(arrived);
     }
 
     /// Starts a round for all waiting reads, if there is a leader. Returns the number of the
     /// request to send.
-    pub fn begin(&mut self, leader: u64, now: Instant) -> Option<u64> {
+    pub(crate) fn begin(&mut self, leader: u64, now: Instant) -> Option<u64> {
         if self.waiting.is_empty() || self.rounds.len() >= ROUNDS_MAX || leader == 0 {
             return None;
         }
@@ -60,12 +60,12 @@ impl PendingReads {
     }
 
     /// Whether no read waits for a round.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.waiting.is_empty()
     }
 
     /// Completes the round of this request and all earlier ones.
-    pub fn answer(&mut self, read: ReadReady) {
+    pub(crate) fn answer(&mut self, read: ReadReady) {
         while self.rounds.front().is_some_and(|round| round.request <= read.request) {
             let round = self.rounds.pop_front().expect("just seen");
             for waiter in round.waiters {
@@ -77,7 +77,7 @@ impl PendingReads {
 
     /// Removes reads whose callers have given up. Returns the number of a new request if the rounds
     /// in progress are late.
-    pub fn retry(&mut self, now: Instant) -> Option<u64> {
+    pub(crate) fn retry(&mut self, now: Instant) -> Option<u64> {
         self.waiting.retain(|waiter| !waiter.is_closed());
         self.rounds.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.is_closed()));
         self.rounds.retain(|round| !round.waiters.is_empty());
@@ -87,7 +87,7 @@ impl PendingReads {
 
     /// Fails rounds that asked another leader. Rounds that asked the same leader in an earlier term
     /// start again. Without a leader, rounds wait for the next one.
-    pub fn leader_changed(&mut self, leader: u64) {
+    pub(crate) fn leader_changed(&mut self, leader: u64) {
         if leader == 0 {
             return;
         }
@@ -102,7 +102,7 @@ impl PendingReads {
         }
     }
 
-    pub fn fail(&mut self, error: ReadError) {
+    pub(crate) fn fail(&mut self, error: ReadError) {
         let rounds = std::mem::take(&mut self.rounds).into_iter().flat_map(|round| round.waiters);
         for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
             let _ = waiter.send(Err(error));

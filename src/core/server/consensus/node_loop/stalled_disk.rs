@@ -41,12 +41,12 @@ pub(super) struct Stall {
 }
 
 impl StalledDisk {
-    pub fn new(election_timeout: Duration, now: Instant) -> Self {
+    pub(crate) fn new(election_timeout: Duration, now: Instant) -> Self {
         Self { timeout: election_timeout, in_flight: VecDeque::new(), bytes: 0, last_progress: now }
     }
 
     /// Records a write that was handed to the writer. With it, the log ends at `last_index`.
-    pub fn writing(&mut self, number: u64, last_index: u64, bytes: usize, now: Instant) {
+    pub(crate) fn writing(&mut self, number: u64, last_index: u64, bytes: usize, now: Instant) {
         if self.in_flight.is_empty() {
             self.last_progress = now;
         }
@@ -55,7 +55,7 @@ impl StalledDisk {
     }
 
     /// Records that writes up to this number are durable.
-    pub fn persisted(&mut self, number: u64, now: Instant) {
+    pub(crate) fn persisted(&mut self, number: u64, now: Instant) {
         self.last_progress = now;
         while let Some(write) = self.in_flight.front().filter(|write| write.number <= number) {
             self.bytes -= write.bytes;
@@ -64,7 +64,7 @@ impl StalledDisk {
     }
 
     /// Returns the oldest write if it is stalled, and restarts the timeout.
-    pub fn find_stall(&mut self, now: Instant) -> Option<Stall> {
+    pub(crate) fn find_stall(&mut self, now: Instant) -> Option<Stall> {
         let last_index = self.in_flight.front()?.last_index;
         let duration = now.saturating_duration_since(self.last_progress);
         let for_bytes = Duration::from_secs(self.bytes as u64) / BYTES_PER_SECOND_MIN as u32;

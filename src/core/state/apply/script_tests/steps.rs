@@ -19,13 +19,13 @@ use quorate_proto::{
 use quorate_storage::revision::Revision;
 
 /// Parses the words after `step`.
-pub fn step(words: &[String]) -> Step {
+pub(crate) fn step(words: &[String]) -> Step {
     let (session, number) = words[0].split_once('.').expect("SESSION.NUMBER");
     let action = action(&words[1], &Arguments(&words[2..]));
     Step { session: session.parse().unwrap(), number: number.parse().unwrap(), action: Some(action) }
 }
 
-pub fn show(state: &State) -> String {
+pub(crate) fn show(state: &State) -> String {
     let State { source, session, steps, open, received, freezes, revision, compact_revision, .. } = state;
     let Position { main, sub } = received.unwrap_or_default();
     let phase = if *open { "open" } else { "receiving" };

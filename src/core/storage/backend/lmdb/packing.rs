@@ -17,7 +17,7 @@ const SAVED_PART: usize = 6;
 /// The deletes of earlier runs are unknown. With this guess, up to a million records are measured at once.
 const DELETED_AT_START: usize = 100_000;
 
-pub struct Packing {
+pub(crate) struct Packing {
     /// Records that were deleted since the last measurement began.
     pub deleted: usize,
     measuring: Option<Measurement>,
@@ -41,7 +41,7 @@ struct Measurement {
 
 impl Packing {
     /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
-    pub fn step(&mut self, lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
+    pub(crate) fn step(&mut self, lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
         let disk = LmdbRead::begin(lmdb)?;
         let trees = lmdb.file.record_trees(&disk.txn)?;
         if trees.front.is_empty(&disk.txn).map_err(fault(&lmdb.file.place, "read"))? {

@@ -14,7 +14,7 @@ use super::{
     rows::{checked, checked_joined_row, checked_row},
 };
 
-pub struct LmdbRead {
+pub(crate) struct LmdbRead {
     pub txn: RoTxn<'static, WithoutTls>,
     file: Arc<OpenFile>,
     /// Marks the commit as being read; see [`super::Readers`].
@@ -22,7 +22,7 @@ pub struct LmdbRead {
 }
 
 impl LmdbRead {
-    pub fn begin(lmdb: &Lmdb) -> Result<Self> {
+    pub(crate) fn begin(lmdb: &Lmdb) -> Result<Self> {
         // Read before the transaction begins. So a snapshot may count as older than it is, but
         // never as newer.
         let commit = lmdb.readers.newest.load_full();
@@ -31,7 +31,7 @@ impl LmdbRead {
     }
 
     /// Returns the rows of one tree from `from` on.
-    pub fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
+    pub(crate) fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
         // LMDB does not accept an empty key.
         let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
         let rows = tree.range(&self.txn, &(start, Bound::Unbounded)).map_err(fault(&self.file.place, "read"))?;
@@ -132,7 +132,7 @@ impl OpenFile {
 }
 
 /// Checked rows of one tree.
-pub struct TreeScan<'a> {
+pub(crate) struct TreeScan<'a> {
     file: &'a OpenFile,
     table: Table,
     /// `None` after the last row.

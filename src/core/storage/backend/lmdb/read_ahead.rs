@@ -14,7 +14,7 @@ const AHEAD_BYTES_MAX: usize = 2 << 20;
 
 /// The recent addresses of one scan.
 #[derive(Default)]
-pub struct ReadAhead {
+pub(crate) struct ReadAhead {
     end: usize,
     /// Bytes that were read sequentially. Each jump halves them.
     sequential: usize,
@@ -23,7 +23,7 @@ pub struct ReadAhead {
 
 impl ReadAhead {
     /// Notes that the scan reads these bytes of the map.
-    pub fn visit(&mut self, bytes: &[u8]) {
+    pub(crate) fn visit(&mut self, bytes: &[u8]) {
         for start in self.next_request(bytes.as_ptr().addr(), bytes.len()).step_by(STEP_BYTES) {
             // SAFETY: this advice changes no memory. If it fails, the scan is only slower.
             #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]

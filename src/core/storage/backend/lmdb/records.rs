@@ -12,7 +12,7 @@ use heed::RoTxn;
 use super::{OpenFile, Result, Table, Tree, fault, rows::checked_row};
 
 #[derive(Clone, Copy)]
-pub struct RecordTrees {
+pub(crate) struct RecordTrees {
     pub front: Tree,
     pub back: Tree,
 }

@@ -8,7 +8,7 @@ const STEP_BYTES: u64 = 4 << 20;
 const PAUSE: Duration = Duration::from_millis(4);
 
 /// Shrinks the file when this is dropped, if it has no name any more. No transaction may be open then.
-pub struct GradualRemoval(pub File);
+pub(crate) struct GradualRemoval(pub File);
 
 impl Drop for GradualRemoval {
     fn drop(&mut self) {

@@ -4,7 +4,7 @@ use heed::{PutFlags, RwTxn};
 
 use super::{Batch, OpenFile, Result, Table, Tree, fault, records::RecordTrees, rows::checksum};
 
-pub struct LmdbBatch<'a, 't> {
+pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
     file: &'a OpenFile,
     pub records: RecordTrees,
@@ -16,7 +16,7 @@ pub struct LmdbBatch<'a, 't> {
 }
 
 impl<'a, 't> LmdbBatch<'a, 't> {
-    pub fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
+    pub(crate) fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
         let records = file.record_trees(txn)?;
         let last = records.front.last(txn).map_err(fault(&file.place, "read"))?;
         let front_end = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
@@ -24,7 +24,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
     }
 
     /// Moves the first record of the back to the front. The batch must not be used for other writes.
-    pub fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+    pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         self.write(self.records.front, Table::Record, key, value, PutFlags::APPEND)?;
         self.delete(Table::Record, key)
     }

@@ -26,17 +26,17 @@ use super::{
 use project::{Projected, project};
 use search::{Verdict, search};
 
-pub const REGISTER: &str = "the operations on a key have an order consistent with real time";
+pub(crate) const REGISTER: &str = "the operations on a key have an order consistent with real time";
 
 /// The result of the check.
 #[derive(Debug, Default)]
-pub struct Registers {
+pub(crate) struct Registers {
     pub findings: Vec<Finding>,
     pub undecided: Vec<String>,
     pub keys: usize,
 }
 
-pub fn check(history: &History, steps_max: usize) -> Registers {
+pub(crate) fn check(history: &History, steps_max: usize) -> Registers {
     let mut findings = Findings::default();
     let mut undecided = Vec::new();
     let keys: BTreeMap<_, Projected> = project(history);

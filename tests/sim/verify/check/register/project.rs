@@ -29,7 +29,7 @@ const ALTERNATIVES_MAX: usize = 16;
 
 /// The operations on one key.
 #[derive(Debug, Default)]
-pub struct Projected {
+pub(crate) struct Projected {
     pub steps: Vec<Step>,
     /// The index of the operation behind each step.
     pub operations: Vec<usize>,
@@ -37,7 +37,7 @@ pub struct Projected {
     pub has_too_many_alternatives: bool,
 }
 
-pub fn project(history: &History) -> BTreeMap<Bytes, Projected> {
+pub(crate) fn project(history: &History) -> BTreeMap<Bytes, Projected> {
     let all = survey(history);
     let mut projected: BTreeMap<Bytes, Projected> = BTreeMap::new();
     let mut projector = Projector::default();

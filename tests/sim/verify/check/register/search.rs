@@ -17,11 +17,11 @@ use std::collections::{HashMap, HashSet};
 use super::super::super::history::Moment;
 
 /// The state of the key: the number of its value and its lease. `None` if it does not exist.
-pub type State = Option<(u32, i64)>;
+pub(crate) type State = Option<(u32, i64)>;
 
 /// One thing that an operation observes of the key or does to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     Absent,
     Present,
     /// The key exists with this value and lease.
@@ -44,7 +44,7 @@ pub enum Action {
 
 /// An operation, reduced to one key.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub(crate) struct Step {
     pub begun: Moment,
     /// `None` for an optional step: it takes effect at any later time, or never.
     pub ended: Option<Moment>,
@@ -54,7 +54,7 @@ pub struct Step {
 
 /// The result of a search. Steps are named by their index.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     Ordered,
     /// The longest prefix has `placed` steps, and none of `stuck` can follow.
     Impossible {
@@ -108,7 +108,7 @@ struct Search<'a> {
     dependent: Vec<u32>,
 }
 
-pub fn search(steps: &[Step], steps_max: usize) -> Verdict {
+pub(crate) fn search(steps: &[Step], steps_max: usize) -> Verdict {
     let by_begin = |wanted: fn(&Step) -> bool| {
         let mut found: Vec<usize> = (0..steps.len()).filter(|step| wanted(&steps[*step])).collect();
         found.sort_by_key(|step| steps[*step].begun);

@@ -22,7 +22,7 @@ use super::{
 const RENEWAL_DELAY_MAX: Moment = 1_000_000_000;
 
 /// Decides whether a token must or may have expired.
-pub struct TokenAge<'a> {
+pub(crate) struct TokenAge<'a> {
     recorded: &'a UsersHistory,
     timeline: &'a Timeline<'a>,
     /// How long a token stays valid: by a correct clock, and by the fastest possible one.
@@ -34,7 +34,12 @@ pub struct TokenAge<'a> {
 }
 
 impl<'a> TokenAge<'a> {
-    pub fn new(history: &History, recorded: &'a UsersHistory, timeline: &'a Timeline<'a>, clock_error_permille: u64) -> Self {
+    pub(crate) fn new(
+        history: &History,
+        recorded: &'a UsersHistory,
+        timeline: &'a Timeline<'a>,
+        clock_error_permille: u64,
+    ) -> Self {
         let lifetime = recorded.token_ttl.saturating_add(recorded.token_ttl / 4);
         let shortest = lifetime - lifetime / 1000 * clock_error_permille.min(1000);
         let mut used = BTreeMap::<_, Vec<_>>::new();
@@ -53,20 +58,20 @@ impl<'a> TokenAge<'a> {
     }
 
     /// Whether the token must have expired at the member that received the request.
-    pub fn is_expired(&self, token: &Token, shown: &RequestContext) -> bool {
+    pub(crate) fn is_expired(&self, token: &Token, shown: &RequestContext) -> bool {
         let since = self.recorded.token_clocks.get(shown.life).and_then(|counted| counted.since(token.renewed));
         since.is_some_and(|since| shown.local >= since.saturating_add(self.lifetime))
     }
 
     /// Whether the token may have expired at any member at this time.
-    pub fn may_be_expired(&self, renewed: u64, moment: Moment) -> bool {
+    pub(crate) fn may_be_expired(&self, renewed: u64, moment: Moment) -> bool {
         let given = self.timeline.entry(renewed).map_or(0, |(entry, _)| entry.applied);
         moment >= given.saturating_add(self.shortest)
     }
 
     /// Whether the token was used recently before this operation, so that it must have
     /// been renewed.
-    pub fn was_in_use(&self, token: u64, begun: Moment, ended: Moment) -> bool {
+    pub(crate) fn was_in_use(&self, token: u64, begun: Moment, ended: Moment) -> bool {
         let recent = self.recorded.token_ttl.min(self.shortest).saturating_sub(RENEWAL_DELAY_MAX);
         let fits = |(from, until): &(Moment, Moment)| *until + RENEWAL_DELAY_MAX <= begun && ended < from.saturating_add(recent);
         self.used.get(&token).is_some_and(|used| used.iter().any(fits))
@@ -74,6 +79,6 @@ impl<'a> TokenAge<'a> {
 }
 
 /// Returns the log entry that issued the token of a request.
-pub fn token_of(shown: &RequestContext) -> Option<u64> {
+pub(crate) fn token_of(shown: &RequestContext) -> Option<u64> {
     shown.token.as_deref().and_then(|token| token.split_once('.')?.1.parse().ok())
 }

@@ -27,7 +27,7 @@ const TOKEN_WAIT: Moment = 990_000_000;
 const STORE_REFUSALS: [&str; 5] = [COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, LEASE_NOT_FOUND, LEASE_EXISTS];
 
 /// Checks the operations of a history. See the module.
-pub struct Checker<'a> {
+pub(crate) struct Checker<'a> {
     history: &'a History,
     recorded: &'a UsersHistory,
     timeline: &'a Timeline<'a>,
@@ -55,17 +55,17 @@ struct LocatedOperation<'a> {
 }
 
 impl<'a> Checker<'a> {
-    pub fn new(history: &'a History, recorded: &'a UsersHistory, timeline: &'a Timeline<'a>, options: &Options) -> Self {
+    pub(crate) fn new(history: &'a History, recorded: &'a UsersHistory, timeline: &'a Timeline<'a>, options: &Options) -> Self {
         let age = TokenAge::new(history, recorded, timeline, options.clock_error_permille);
         Self { history, recorded, timeline, age, findings: Findings::default(), judged: 0 }
     }
 
-    pub fn finish(self) -> (Vec<Finding>, usize) {
+    pub(crate) fn finish(self) -> (Vec<Finding>, usize) {
         (self.findings.into_vec(), self.judged)
     }
 
     /// Checks that tokens removed as expired were old enough.
-    pub fn check_expired_tokens(&mut self) {
+    pub(crate) fn check_expired_tokens(&mut self) {
         for ExpiredToken { token, renewed, removed } in &self.timeline.expired_tokens {
             let at = self.timeline.entry(*removed).map_or(0, |(entry, _)| entry.applied);
             if !self.age.may_be_expired(*renewed, at) {
@@ -75,7 +75,7 @@ impl<'a> Checker<'a> {
     }
 
     /// Checks that every recorded member has the users that follow from the log.
-    pub fn check_members(&mut self) {
+    pub(crate) fn check_members(&mut self) {
         for seen in &self.recorded.seen {
             let expected = self.expected_users(seen.member, seen.applied);
             if *seen != expected {
@@ -84,7 +84,7 @@ impl<'a> Checker<'a> {
         }
     }
 
-    pub fn expected_users(&self, member: u64, applied: u64) -> ObservedUsers {
+    pub(crate) fn expected_users(&self, member: u64, applied: u64) -> ObservedUsers {
         let Users { enabled, revision, users, roles, tokens } = self.timeline.state_after(applied).users.clone();
         let users = users.into_iter().map(|(name, user)| (name, (user.password, user.roles))).collect();
         let roles = roles
@@ -97,7 +97,7 @@ impl<'a> Checker<'a> {
         ObservedUsers { member, applied, enabled, revision, users, roles, tokens }
     }
 
-    pub fn check_operations(&mut self) {
+    pub(crate) fn check_operations(&mut self) {
         for (index, shown) in &self.recorded.contexts {
             let operation = &self.history.operations[*index];
             let is_known = !matches!(operation.outcome, Outcome::Unknown(_) | Outcome::Failed(_));

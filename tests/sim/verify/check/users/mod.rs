@@ -20,15 +20,15 @@ use super::{super::history::History, Options, finding::Finding};
 use checker::Checker;
 use timeline::Timeline;
 
-pub const UNALLOWED: &str = "an applied command was permitted when it was applied";
-pub const LOG: &str = "the ledger follows from the log";
-pub const SERVED: &str = "a response goes only to a user with permission";
+pub(crate) const UNALLOWED: &str = "an applied command was permitted when it was applied";
+pub(crate) const LOG: &str = "the ledger follows from the log";
+pub(crate) const SERVED: &str = "a response goes only to a user with permission";
 pub const DENIED: &str = "a permitted request is not refused";
 pub const TOKEN: &str = "a token is valid until its user changes, authentication is disabled or it expires";
-pub const RENEWED: &str = "a token in use is renewed";
-pub const LOGIN: &str = "a login needs the correct password";
-pub const CHANGED: &str = "a response about users follows from the log";
-pub const SAME: &str = "the users of every member follow from the log";
+pub(crate) const RENEWED: &str = "a token in use is renewed";
+pub(crate) const LOGIN: &str = "a login needs the correct password";
+pub(crate) const CHANGED: &str = "a response about users follows from the log";
+pub(crate) const SAME: &str = "the users of every member follow from the log";
 
 /// The result of the check, and the reason if it is incomplete.
 #[derive(Debug, Default)]

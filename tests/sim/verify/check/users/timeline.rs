@@ -18,7 +18,7 @@ use super::{
 type Verdict = Result<(), &'static str>;
 
 /// The states after all log entries. See the module.
-pub struct Timeline<'a> {
+pub(crate) struct Timeline<'a> {
     log: &'a [AppliedEntry],
     /// Users after each entry that changes them.
     users: Vec<(u64, Users)>,
@@ -34,7 +34,7 @@ pub struct Timeline<'a> {
 /// A token that was removed as expired, with the entries that issued it, last renewed it and
 /// removed it.
 #[derive(Clone, Copy)]
-pub struct ExpiredToken {
+pub(crate) struct ExpiredToken {
     pub token: u64,
     pub renewed: u64,
     pub removed: u64,
@@ -42,14 +42,14 @@ pub struct ExpiredToken {
 
 /// The state after a log entry.
 #[derive(Clone, Copy)]
-pub struct StateAfter<'a> {
+pub(crate) struct StateAfter<'a> {
     pub index: u64,
     pub users: &'a Users,
     pub revision: i64,
 }
 
 impl<'a> Timeline<'a> {
-    pub fn of(history: &'a History, recorded: &'a UsersHistory) -> Self {
+    pub(crate) fn of(history: &'a History, recorded: &'a UsersHistory) -> Self {
         let (model, users) = (Model::default(), Users::default());
         let mut replay = Replay { history, model, users, refused: Vec::new(), expired_tokens: Vec::new() };
         let mut timeline = Self {
@@ -91,22 +91,22 @@ impl<'a> Timeline<'a> {
     }
 
     /// Returns the last entry that any member had applied before this time.
-    pub fn applied_before(&self, moment: Moment) -> u64 {
+    pub(crate) fn applied_before(&self, moment: Moment) -> u64 {
         self.log.partition_point(|entry| entry.applied < moment) as u64
     }
 
     /// Returns the last entry that any member may have applied at this time.
-    pub fn applied_until(&self, moment: Moment) -> u64 {
+    pub(crate) fn applied_until(&self, moment: Moment) -> u64 {
         self.log.partition_point(|entry| entry.applied <= moment) as u64
     }
 
     /// Returns an entry and the model's verdict on it.
-    pub fn entry(&self, index: u64) -> Option<(&'a AppliedEntry, Verdict)> {
+    pub(crate) fn entry(&self, index: u64) -> Option<(&'a AppliedEntry, Verdict)> {
         let at = usize::try_from(index.checked_sub(1)?).ok()?;
         Some((self.log.get(at)?, *self.verdicts.get(at)?))
     }
 
-    pub fn state_after(&self, index: u64) -> StateAfter<'_> {
+    pub(crate) fn state_after(&self, index: u64) -> StateAfter<'_> {
         let at = |count: usize| count.checked_sub(1).expect("there is one from the beginning");
         let users = &self.users[at(self.users.partition_point(|(from, _)| *from <= index))].1;
         let revision = self.revisions[at(self.revisions.partition_point(|(from, _)| *from <= index))].1;
@@ -114,14 +114,14 @@ impl<'a> Timeline<'a> {
     }
 
     /// Returns the first and the last entry after which the store was at this revision.
-    pub fn window(&self, revision: i64) -> Option<(u64, u64)> {
+    pub(crate) fn window(&self, revision: i64) -> Option<(u64, u64)> {
         let at = self.revisions.binary_search_by_key(&revision, |(_, revision)| *revision).ok()?;
         let until = self.revisions.get(at + 1).map_or(self.log.len() as u64, |(next, _)| next - 1);
         Some((self.revisions[at].0, until))
     }
 
     /// Returns the keys attached to a lease at a revision.
-    pub fn attached(&self, revision: i64, lease: i64) -> Vec<Bytes> {
+    pub(crate) fn attached(&self, revision: i64, lease: i64) -> Vec<Bytes> {
         if lease == 0 {
             return Vec::new();
         }
