@@ -31,7 +31,7 @@ use crate::{
     clients::{has_optional, require},
     common::{Cluster, ServerCommand},
 };
-pub use authority::Leaf;
+pub(crate) use authority::Leaf;
 use authority::{Authority, Files};
 
 /// Limit for a single command, longer than its own timeouts.
