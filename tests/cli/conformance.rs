@@ -26,17 +26,16 @@ mod watching;
 
 use std::{env, fs, path::Path};
 
+use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand};
 use driver::{Driver, read_recording};
 use modes::Mode;
-
-use crate::common::{Clients, Cluster, ServerCommand};
 
 /// Replays the recording `NAME-SEED` against a new member.
 async fn replay(mode: Mode, name: &str, seed: i64, steps: usize) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/data/traces/{name}-{seed}.jsonl.gz"));
     let recording = read_recording(&fs::read(&file).expect("the recording is there"));
     let cluster = Cluster::single().await;
-    let mut driver = Driver::new(seed, cluster.clients().await, Some(recording));
+    let mut driver = Driver::new(seed, &cluster.members[0], Some(recording)).await;
     driver.run(mode, steps).await;
     driver.finish(&format!("{name}-{seed}"));
 }
@@ -87,18 +86,20 @@ async fn compare_servers(mode: Mode, steps: usize) {
         let reference_command = ServerCommand::from_env("QUORATE_TEST_VS_SERVER");
         let reference_cluster = match &reference_command {
             Some(command) => Cluster::start_with(command, 1, &[]).await,
-            None => Cluster::start(3, &[]).await,
+            None => Cluster::stable(3, &[]).await,
         };
         // Use a follower of the three members.
         let index = if reference_command.is_some() { 0 } else { (reference_cluster.leader().await + 1) % 3 };
-        let mut reference = Driver::new(seed, Clients::to(&reference_cluster.members[index].endpoint()).await, None);
+        let mut reference = Driver::new(seed, &reference_cluster.members[index], None).await;
         // Only leaders list the leases in the order in which they expire.
         reference.sorts_leases = reference_command.is_none();
         reference.run(mode, steps).await;
         let recording = reference.finish("the other server");
 
-        let tested_cluster = Cluster::single().await;
-        let mut tested = Driver::new(seed, tested_cluster.clients().await, Some(recording));
+        // The election timeout determines the minimum TTL of leases.
+        let flags: &[&str] = if reference_command.is_some() { &[] } else { &[LONG_ELECTION_TIMEOUT] };
+        let tested_cluster = Cluster::start(1, flags).await;
+        let mut tested = Driver::new(seed, &tested_cluster.members[0], Some(recording)).await;
         tested.sorts_leases = reference_command.is_none();
         tested.run(mode, steps).await;
         tested.finish(&format!("{mode:?} with seed {seed} against the other server"));

@@ -13,7 +13,6 @@ use std::{
     path::Path,
     process::{Output, Stdio},
     sync::LazyLock,
-    time::Duration,
 };
 
 use prost::Message;
@@ -22,11 +21,9 @@ use regex::Regex;
 use serde::Deserialize;
 use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 
-use crate::common::Cluster;
+use crate::common::{Cluster, DEADLINE};
 
 const RECORDING: &str = include_str!("data/cli/etcdctl-3.7.1.jsonl");
-/// Longer than any timeout in the recording, which is at most one second.
-const CASE_WITHIN: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 struct Case {
@@ -89,7 +86,7 @@ async fn run(client: &Path, endpoint: &str, case: &str, lease: &str) -> Output {
     let (command, stdin) = case.split_once(" <<< ").unwrap_or((case, ""));
     let mut words = words(&command.replace("$L1", lease));
     if !words.iter().any(|word| word.starts_with("--endpoints")) {
-        words.splice(0..0, ["--endpoints".to_owned(), endpoint.to_owned()]);
+        words.splice(0..0, ["--command-timeout=1m", "--dial-timeout=1m", "--endpoints", endpoint].map(str::to_owned));
     }
     let configuring = |name: &OsString| name.to_string_lossy().starts_with("ETCD");
     let environment = std::env::vars_os().filter(|(name, _)| !configuring(name));
@@ -108,8 +105,8 @@ async fn run(client: &Path, endpoint: &str, case: &str, lease: &str) -> Output {
     // The client may exit before it has read its input.
     let _ = input.write_all(stdin.replace("\\n", "\n").as_bytes()).await;
     drop(input);
-    let output = timeout(CASE_WITHIN, child.wait_with_output()).await;
-    output.unwrap_or_else(|_| panic!("not finished within {CASE_WITHIN:?}: {case}")).expect("its output can be read")
+    let output = timeout(DEADLINE, child.wait_with_output()).await;
+    output.unwrap_or_else(|_| panic!("not finished within {DEADLINE:?}: {case}")).expect("its output can be read")
 }
 
 /// Splits a command line into words, with a shell's quoting rules.

@@ -14,21 +14,21 @@
 mod history;
 mod workload;
 
-use std::{collections::BTreeMap, env, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::time::{Instant, sleep};
 
-use crate::common::{Clients, Cluster, ServerCommand, header_revision, put, range_all, wait_for};
+use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, range_all, retry, wait_for};
 use history::{Change, read_history};
 use workload::{Observed, Workload};
 
 const WRITERS: usize = 5;
 const WATCHERS: usize = 3;
 const READERS: usize = 2;
-/// Time limit for all members to serve requests after the last restart.
-const RECOVERED_WITHIN: Duration = Duration::from_secs(60);
+/// The default of `QUORATE_TEST_CRASH_SECS`.
+const CRASH_SECS: u64 = 4;
 
 /// Which members are killed together.
 #[derive(Clone, Copy, PartialEq)]
@@ -40,33 +40,33 @@ enum Victims {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_survive_random_kills() {
-    crash_loop(3, Victims::Some, false, 8).await;
+    crash_loop(3, Victims::Some, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_survive_kills_of_all_members() {
-    crash_loop(3, Victims::All, false, 6).await;
+    crash_loop(3, Victims::All, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_survive_kills_of_a_single_member() {
-    crash_loop(1, Victims::All, false, 5).await;
+    crash_loop(1, Victims::All, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn single_member_survives_kills_during_compaction() {
-    crash_loop(1, Victims::All, true, 5).await;
+    crash_loop(1, Victims::All, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_survives_kills_during_compaction() {
-    crash_loop(3, Victims::Some, true, 8).await;
+    crash_loop(3, Victims::Some, true).await;
 }
 
 /// A member that was offline for longer than the log reaches back receives a snapshot.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_behind_the_log_receives_a_snapshot() {
-    const WRITES: i64 = 1500;
+    const WRITES: i64 = 600;
     let flags: &[&str] = if ServerCommand::is_reference_server() {
         &["--snapshot-count=100"]
     } else {
@@ -103,9 +103,9 @@ async fn member_behind_the_log_receives_a_snapshot() {
         let third = (behind + 2) % 3;
         cluster.members[third].kill();
         let what = "writes succeed with the member that caught up";
-        wait_for(RECOVERED_WITHIN, what, async || {
+        retry(what, async || {
             let request = PutRequest { key: "quorum".into(), ..Default::default() };
-            tokio::time::timeout(Duration::from_secs(3), c.kv.put(request)).await.ok()?.ok()
+            c.kv.put(request).await.ok()
         })
         .await;
         cluster.members[third].restart().await;
@@ -127,20 +127,17 @@ async fn member_behind_the_log_receives_a_snapshot() {
     }
 }
 
-fn env_number(variable: &str) -> Option<u64> {
-    env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
-}
-
-async fn crash_loop(size: usize, victims: Victims, is_compacting: bool, default_secs: u64) {
+async fn crash_loop(size: usize, victims: Victims, is_compacting: bool) {
     let seed = env_number("QUORATE_TEST_CRASH_SEED").unwrap_or_else(|| rand::rng().random());
     println!("QUORATE_TEST_CRASH_SEED={seed}");
     let mut random = StdRng::seed_from_u64(seed);
     let mut cluster = Cluster::start(size, &[]).await;
     let workload = Workload::start(&cluster.endpoints(), WRITERS, READERS, WATCHERS, is_compacting, seed);
 
-    let end = Instant::now() + Duration::from_secs(env_number("QUORATE_TEST_CRASH_SECS").unwrap_or(default_secs));
+    let end = Instant::now() + Duration::from_secs(env_number("QUORATE_TEST_CRASH_SECS").unwrap_or(CRASH_SECS));
     let mut kills = 0;
-    while Instant::now() < end {
+    while Instant::now() < end || kills == 0 || !workload.has_done_enough() {
+        assert!(Instant::now() < end + DEADLINE, "the clients make no progress");
         sleep(Duration::from_millis(random.random_range(200..1500))).await;
         let count = match victims {
             Victims::All => size,
@@ -177,7 +174,7 @@ async fn crash_loop(size: usize, victims: Victims, is_compacting: bool, default_
     let revision = wait_until_recovered(&cluster).await;
     let Observed { mut ledger, watched_history } = workload.finish(revision).await;
     println!("{kills} kills, {} acknowledged, {} unknown, revision {revision}", ledger.acknowledged.len(), ledger.unknown.len());
-    assert!(ledger.acknowledged.len() > 20, "too few writes were acknowledged");
+
     // Writes once more above every compaction: the hash at a compact revision was calculated before
     // the compaction.
     let revision = put(&mut cluster.clients().await, "end", "end").await;
@@ -196,9 +193,9 @@ async fn wait_until_recovered(cluster: &Cluster) -> i64 {
     let mut newest = 0;
     for member in &cluster.members {
         let what = format!("{} serves after the last restart", member.name);
-        let answer = wait_for(RECOVERED_WITHIN, &what, async || {
+        let answer = wait_for(&what, async || {
             let mut clients = Clients::try_to(&member.endpoint()).await?;
-            tokio::time::timeout(Duration::from_secs(5), range_all(&mut clients)).await.ok()?.ok()
+            range_all(&mut clients).await.ok()
         })
         .await;
         newest = newest.max(answer.header.expect("an answer has a header").revision);

@@ -1,8 +1,6 @@
 //! Surprising responses of etcd 3.7.1, found by conformance runs with other seeds than the recorded
 //! ones.
 
-use std::time::Duration;
-
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DowngradeRequest, RangeRequest,
     downgrade_request::DowngradeAction,
@@ -120,7 +118,7 @@ async fn cancel_without_a_downgrade_succeeds() {
     let cluster = Cluster::single().await;
     let mut c = cluster.clients().await;
     let request = |action: i32, version: &str| DowngradeRequest { action, version: version.into() };
-    wait_until(Duration::from_secs(30), "the cluster has a version", async || {
+    wait_until("the cluster has a version", async || {
         let done = c.maintenance.downgrade(request(DowngradeAction::Cancel.into(), "x")).await.unwrap().into_inner();
         done.version == "3.7"
     })

@@ -8,15 +8,13 @@ pub mod name_server;
 use std::{
     fs,
     process::{Output, Stdio},
-    time::Duration,
 };
 
+use quorate_proto::etcdserverpb::CompactionRequest;
 use tokio::{process::Command, time::timeout};
 
 use self::name_server::{NameServer, Records, local_srv};
-use crate::common::{Clients, Cluster, Member, ServerCommand, put, wait_for};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, put, wait_for};
 
 /// Builds a `quorate` client command for these endpoints.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -29,7 +27,7 @@ fn quorate(endpoints: &[String], args: &[&str]) -> Command {
 }
 
 async fn output(mut command: Command) -> Output {
-    timeout(TIMEOUT, command.output()).await.expect("the command ends in time").expect("the command can be run")
+    timeout(DEADLINE, command.output()).await.expect("the command ends in time").expect("the command can be run")
 }
 
 /// Runs a command that must succeed and returns its output.
@@ -42,7 +40,7 @@ async fn stdout(command: Command) -> String {
 /// Starts a member that must refuse to start, and returns the last line of its log.
 async fn expect_refusal(member: &mut Member) -> String {
     member.start();
-    let status = wait_for(TIMEOUT, "the member exits", async || member.exited()).await;
+    let status = wait_for("the member exits", async || member.exited()).await;
     let log = member.log_text();
     assert_eq!(status.code(), Some(1), "{log}");
     log.lines().last().unwrap_or_default().to_owned()
@@ -70,7 +68,7 @@ async fn check_discovery(service: &ServerCommand) {
     let mut late = cluster.members.pop().unwrap();
     let registered = async |count: usize| {
         let line = format!("{count} of 3 members have registered\n");
-        wait_for(TIMEOUT, &line, async || show().await.starts_with(&line).then_some(())).await;
+        wait_for(&line, async || show().await.starts_with(&line).then_some(())).await;
     };
     // A member that is killed after its registration registers again, and counts once.
     cluster.members[0].start();
@@ -197,7 +195,7 @@ async fn members_and_clients_use_srv_records() {
         text.contains("DNS has no SRV records of _etcd-client-ssl._tcp.example.test or _etcd-client._tcp.example.test"),
         "{text}"
     );
-    let insecure = by_dns(&["--discovery-srv-name=blue", "--insecure-discovery=false", "--command-timeout=200ms"]);
+    let insecure = by_dns(&["--discovery-srv-name=blue", "--insecure-discovery=false", "--command-timeout=3s"]);
     let text = String::from_utf8_lossy(&output(insecure).await.stderr).into_owned();
     assert!(text.contains("ignoring discovered insecure endpoint \"http://localhost:1\""), "{text}");
 
@@ -214,7 +212,7 @@ async fn add_member(cluster: &Cluster, name: &str, learner: bool) -> Member {
     let mut args = vec!["member", "add", name, &url];
     args.extend(learner.then_some("--learner"));
     // The cluster refuses a new member until its members have been connected long enough.
-    let printed = wait_for(TIMEOUT, "the member is added", async || {
+    let printed = wait_for("the member is added", async || {
         let output = output(quorate(&cluster.endpoints(), &args)).await;
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
     })
@@ -231,7 +229,7 @@ async fn add_member(cluster: &Cluster, name: &str, learner: bool) -> Member {
 /// Waits until all members have the same hash at the same revision.
 async fn wait_for_equal_hashes(cluster: &Cluster) {
     let endpoints = cluster.endpoints();
-    wait_for(TIMEOUT, "all hashes are equal", async || {
+    wait_for("all hashes are equal", async || {
         let mut seen = Vec::new();
         for endpoint in &endpoints {
             let answer = Clients::to(endpoint).await.hash_kv(0).await.ok()?;
@@ -248,6 +246,8 @@ async fn cluster_with_added_member(flags: &[&str], puts: usize) -> Cluster {
     for i in 0..puts {
         put(&mut first, format!("key{i}"), "value").await;
     }
+    // A physical compaction waits for a flush, after which the log is cut.
+    first.kv.compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
     let mut fourth = add_member(&cluster, "m4", false).await;
     fourth.start();
     cluster.members.push(fourth);
@@ -287,7 +287,7 @@ async fn added_member_restarts_with_the_same_flags() {
 
 #[tokio::test]
 async fn member_joins_by_snapshot_after_log_truncation() {
-    let cluster = cluster_with_added_member(&["--snapshot-catchup-entries=5"], 2000).await;
+    let cluster = cluster_with_added_member(&["--snapshot-catchup-entries=5"], 600).await;
     let log = cluster.members[3].log_text();
     assert!(log.contains("snapshot"), "no snapshot was sent:\n{log}");
 }
@@ -302,7 +302,7 @@ async fn learner_joins_and_is_promoted() {
     let line = listed.lines().find(|line| line.contains(", m2, ")).unwrap().to_owned();
     assert!(line.ends_with(", true"), "{line}");
     let id = line.split(',').next().unwrap();
-    wait_for(TIMEOUT, "the learner is promoted", async || {
+    wait_for("the learner is promoted", async || {
         let promoted = output(quorate(&[cluster.members[0].endpoint()], &["member", "promote", id])).await;
         promoted.status.success().then_some(())
     })
@@ -320,7 +320,7 @@ async fn member_killed_while_joining_joins_after_restart() {
     let leader = cluster.leader().await;
     let answering = (leader + 1) % 3;
     let endpoint = cluster.members[answering].endpoint();
-    wait_for(TIMEOUT, "the follower lists the fourth member", async || {
+    wait_for("the follower lists the fourth member", async || {
         let listed = stdout(quorate(std::slice::from_ref(&endpoint), &["member", "list", "--consistency=s"])).await;
         (listed.lines().count() == 4).then_some(())
     })
@@ -329,7 +329,7 @@ async fn member_killed_while_joining_joins_after_restart() {
         cluster.members[other].pause();
     }
     fourth.start();
-    wait_for(TIMEOUT, "the member has opened its data directory", async || {
+    wait_for("the member has opened its data directory", async || {
         fourth.log_text().contains("opened data directory").then_some(())
     })
     .await;

@@ -24,13 +24,11 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::common::{Clients, Cluster, ServerCommand, header_revision, wait_for};
+use crate::common::{Clients, Cluster, DEADLINE, SHORT_TTL_SECS, ServerCommand, header_revision, wait_for};
 
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 const NO_LEADER: &str = "etcdserver: no leader";
-/// Limit for a single response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum number of keys in the first chunk of a streamed list.
 const FIRST_CHUNK_KEYS: usize = 10;
 
@@ -291,7 +289,7 @@ impl WatchCache {
     }
 
     async fn next(&mut self) -> Result<WatchResponse, Status> {
-        let answer = timeout(RESPONSE_TIMEOUT, self.stream.message()).await.expect("a response arrives in time")?;
+        let answer = timeout(DEADLINE, self.stream.message()).await.expect("a response arrives in time")?;
         answer.ok_or_else(|| Status::ok("the stream ended"))
     }
 
@@ -371,7 +369,7 @@ async fn idle_watch_reports_progress_periodically() {
     let mut c = cluster.clients().await;
     let mut cache = WatchCache::open(&c, "/registry/idle/", 0).await;
     let written = header_revision(&create(&mut c, "/registry/busy/a", "1", 0).await.header);
-    wait_for(RESPONSE_TIMEOUT, "progress up to the last write", async || {
+    wait_for("progress up to the last write", async || {
         let answer = cache.next().await.unwrap();
         assert!(answer.events.is_empty() && !answer.canceled && answer.watch_id == 0, "{answer:?}");
         (header_revision(&answer.header) >= written).then_some(())
@@ -409,7 +407,7 @@ async fn without_quorum_watches_end_and_serializable_reads_work() {
     for i in (0..3).filter(|&i| i != alone) {
         cluster.members[i].kill();
     }
-    let ended = timeout(Duration::from_secs(30), async {
+    let ended = timeout(DEADLINE, async {
         loop {
             if let Err(status) = cache.next().await {
                 return status;
@@ -431,8 +429,7 @@ async fn without_quorum_watches_end_and_serializable_reads_work() {
     for i in (0..3).filter(|&i| i != alone) {
         cluster.members[i].start();
     }
-    wait_for(Duration::from_secs(30), "reads succeed with a quorum", async || range(&mut c, list("/registry/", 0, 0)).await.ok())
-        .await;
+    wait_for("reads succeed with a quorum", async || range(&mut c, list("/registry/", 0, 0)).await.ok()).await;
 }
 
 // --- compaction ---
@@ -500,9 +497,10 @@ async fn keys_of_an_expired_lease_are_deleted_in_one_revision() {
     let cluster = Cluster::single().await;
     let mut c = cluster.clients().await;
     let grant = |ttl| LeaseGrantRequest { ttl, id: 0 };
-    let short = c.lease.lease_grant(grant(3)).await.unwrap().into_inner();
-    let long = c.lease.lease_grant(grant(600)).await.unwrap().into_inner();
     let granted = Instant::now();
+    let short = c.lease.lease_grant(grant(SHORT_TTL_SECS)).await.unwrap().into_inner();
+    let long = c.lease.lease_grant(grant(600)).await.unwrap().into_inner();
+
     let prefix = "/registry/events/";
     // In few requests: the keys must exist before the lease expires.
     let put = |i| put_of(&format!("{prefix}{i:04}"), "1", if i % 10 == 0 { long.id } else { short.id });
@@ -522,7 +520,7 @@ async fn keys_of_an_expired_lease_are_deleted_in_one_revision() {
         }
     };
     let lasted = granted.elapsed();
-    assert!(lasted >= Duration::from_secs(3), "a lease of 3 s expired after {lasted:?}");
+    assert!(lasted >= Duration::from_secs(SHORT_TTL_SECS as u64), "a lease of {SHORT_TTL_SECS} s expired after {lasted:?}");
     assert_eq!(answer.events.len(), expiring.len(), "one response has all events of the revision");
     for (event, key) in answer.events.iter().zip(&expiring) {
         let kv = event.kv.as_ref().expect("an event has a key");

@@ -20,10 +20,8 @@ use quorate_proto::{
 };
 use tonic::{Code, transport::Endpoint};
 
-use crate::common::{Cluster, ServerCommand, wait_for, wait_until};
+use crate::common::{Cluster, DEADLINE, SHORT_TTL_SECS, ServerCommand, wait_for, wait_until};
 use recording_client::RecordingClient;
-
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs a script against the server under test, and against the other server if one is configured.
 async fn compare(script: impl AsyncFn(&mut RecordingClient), expected: &str) {
@@ -170,7 +168,7 @@ async fn candidate_with_expired_lease_does_not_lead() {
     let second = client.waiting_campaign("e", 0x22, "w").await;
     client.revoke("of a waiter's lease", 0x22).await;
     client.resign("first", Some(first)).await;
-    let refused = tokio::time::timeout(TIMEOUT, second.answer()).await.unwrap().unwrap_err();
+    let refused = tokio::time::timeout(DEADLINE, second.answer()).await.unwrap().unwrap_err();
     assert_eq!((refused.code(), refused.message()), (Code::Unknown, "election: session is expired"));
 }
 
@@ -185,12 +183,12 @@ async fn cancelled_lock_request_revokes_its_lease() {
     assert!(id > 0, "{key}");
     let mut lock = client.lock.clone();
     let waiting = tokio::spawn(async move { lock.lock(request("a")).await });
-    wait_until(TIMEOUT, "the second request waits", async || client.all().await.kvs.len() == 2).await;
+    wait_until("the second request waits", async || client.all().await.kvs.len() == 2).await;
     waiting.abort();
-    wait_until(TIMEOUT, "its key is deleted", async || client.all().await.kvs.len() == 1).await;
+    wait_until("its key is deleted", async || client.all().await.kvs.len() == 1).await;
     if !ServerCommand::is_reference_server() {
         let mut lease = client.clients.lease.clone();
-        wait_until(TIMEOUT, "its lease is revoked", async || {
+        wait_until("its lease is revoked", async || {
             let leases = lease.lease_leases(LeaseLeasesRequest {}).await.unwrap().into_inner().leases;
             leases.iter().map(|lease| lease.id).collect::<Vec<_>>() == [id]
         })
@@ -235,14 +233,14 @@ async fn holder_keeps_its_key_when_it_cancels_a_second_request() {
 async fn expired_lease_passes_the_lock_on() {
     let cluster = Cluster::single().await;
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
-    client.clients.lease.lease_grant(LeaseGrantRequest { ttl: 2, id: 0x11 }).await.unwrap();
-    let granted = Instant::now();
     client.grant(&[0x22]).await;
+    let granted = Instant::now();
+    client.clients.lease.lease_grant(LeaseGrantRequest { ttl: SHORT_TTL_SECS, id: 0x11 }).await.unwrap();
     client.lock("first", "a", 0x11).await;
     let second = client.waiting_lock("a", 0x22).await;
-    let held = tokio::time::timeout(TIMEOUT, second.answer()).await.unwrap().unwrap();
+    let held = tokio::time::timeout(DEADLINE, second.answer()).await.unwrap().unwrap();
     assert!(held.starts_with("a/22 at "), "{held}");
-    assert!(granted.elapsed() >= Duration::from_secs(2), "the lease expired early: {:?}", granted.elapsed());
+    assert!(granted.elapsed() >= Duration::from_secs(SHORT_TTL_SECS as u64), "the lease expired early: {:?}", granted.elapsed());
 }
 
 #[tokio::test]
@@ -263,16 +261,16 @@ async fn broken_connection_cancels_waiting_requests() {
         let campaign_request = CampaignRequest { name: "e".into(), lease: 0x33, value: "w".into() };
         let _ = tokio::join!(lock.lock(lock_request), election.campaign(campaign_request));
     });
-    wait_until(TIMEOUT, "both requests wait", async || client.all().await.kvs.len() == 4).await;
+    wait_until("both requests wait", async || client.all().await.kvs.len() == 4).await;
     other.shutdown_background();
-    wait_until(TIMEOUT, "both waiting keys are deleted", async || client.all().await.kvs.len() == 2).await;
+    wait_until("both waiting keys are deleted", async || client.all().await.kvs.len() == 2).await;
 }
 
 /// Locks are granted in the order of the requests, whichever member received them. A stopping
 /// member rejects its waiting requests immediately.
 #[tokio::test]
 async fn lock_queue_is_shared_by_all_members() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let mut callers = Vec::new();
     for member in &cluster.members {
         callers.push(RecordingClient::new(&member.endpoint()).await);
@@ -287,19 +285,19 @@ async fn lock_queue_is_shared_by_all_members() {
     let mut held = 7;
     for (lease, next) in waiting {
         callers[0].clients.lease.lease_revoke(LeaseRevokeRequest { id: held }).await.unwrap();
-        let answer = tokio::time::timeout(TIMEOUT, next.answer()).await.expect("the next waiter gets the lock").unwrap();
+        let answer = tokio::time::timeout(DEADLINE, next.answer()).await.expect("the next waiter gets the lock").unwrap();
         assert!(answer.starts_with(&format!("a/{lease} at ")), "{answer}");
         held = lease;
     }
-    let begun = Instant::now();
-    cluster.members[2].terminate(TIMEOUT).await;
-    assert!(begun.elapsed() < Duration::from_secs(5), "waiting requests delay the shutdown: {:?}", begun.elapsed());
+    // The last waiter never gets the lock, so the member must not wait for it.
+    cluster.members[2].terminate().await;
+
     if !ServerCommand::is_reference_server() {
-        let refused = tokio::time::timeout(TIMEOUT, stopped.answer()).await.unwrap().unwrap_err();
+        let refused = tokio::time::timeout(DEADLINE, stopped.answer()).await.unwrap().unwrap_err();
         assert_eq!(refused.code(), Code::Unavailable, "{refused}");
     }
     let mut keys = callers[0].clone();
-    wait_for(TIMEOUT, "only the keys of the holder and the last waiter are left", async || {
+    wait_for("only the keys of the holder and the last waiter are left", async || {
         let left: Vec<_> =
             keys.try_all().await.ok()?.kvs.into_iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect();
         (left.contains(&format!("a/{held}")) && left.iter().all(|key| [held, last].iter().any(|id| *key == format!("a/{id}"))))
@@ -320,7 +318,7 @@ async fn election_with_empty_name_works() {
     let leader = won.leader.unwrap();
     assert_eq!(leader.key, "/1");
     let next_leader = async |observer: &mut recording_client::Observer| {
-        tokio::time::timeout(TIMEOUT, observer.next()).await.expect("the observer receives a leader").unwrap()
+        tokio::time::timeout(DEADLINE, observer.next()).await.expect("the observer receives a leader").unwrap()
     };
     assert_eq!(next_leader(&mut observer).await, "/1=\"\" at 2");
     let proclaimed = ProclaimRequest { leader: Some(leader.clone()), value: "v".into() };

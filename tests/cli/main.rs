@@ -1,11 +1,15 @@
 //! Integration tests: they run the `quorate` binary and send requests over the network.
 //!
+//! They need Rust, a C compiler and the base system with bash. Tests that need more are in
+//! `tests/external`.
+//!
 //! Each test starts its own members on free ports and in temporary directories, so all tests can
 //! run in parallel. Environment variables change what is tested:
 //!
 //! | variable | meaning |
 //! |---|---|
 //! | `QUORATE_TEST_SERVER` | command line of another server with etcd's flags: runs the tests against that server |
+//! | `QUORATE_TEST_DIR` | directory for the files of members, instead of `/dev/shm` |
 //! | `QUORATE_TEST_PORTS` | `LOW-HIGH`: the range of ports to use |
 //! | `QUORATE_TEST_SEEDS` | comma-separated seeds of additional conformance runs, besides the recorded ones |
 //! | `QUORATE_TEST_VS_SERVER` | command line of the server to compare with, in those runs and in tests of discovery and locks |
@@ -21,14 +25,13 @@
 //! | `QUORATE_TEST_NETWORK_ROUNDS` | number of times that a member loses its data |
 //! | `QUORATE_TEST_ROTATIONS` | number of times that three members under load replace all their TLS files |
 //! | `QUORATE_TEST_RECORD` | if set, the transcripts in `commands/` are rewritten |
-//! | `CI` | if `true`, a test also fails when a program for an additional check is missing |
 
 #![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests have their own deadlines, and may panic")]
 
 mod auth;
 mod client;
-mod clients;
 mod commands;
+#[expect(dead_code, reason = "each suite uses only a part of the helpers")]
 mod common;
 mod conformance;
 mod conformance_cli;

@@ -2,10 +2,7 @@
 //!
 //! Each change is one command that can be interrupted and repeated. No change loses the quorum.
 
-use std::{
-    process::{Output, Stdio},
-    time::Duration,
-};
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use tokio::{
@@ -14,10 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::common::{Cluster, Member, wait_for};
-
-/// Commands wait for members to start, and for elections.
-const TIMEOUT: Duration = Duration::from_secs(90);
+use crate::common::{Cluster, DEADLINE, Member, wait_for};
 
 /// Builds a `quorate` command without configuration from the environment.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -31,7 +25,7 @@ fn quorate(endpoints: &[String], args: &[&str]) -> Command {
 }
 
 async fn output(endpoints: &[String], args: &[&str]) -> Output {
-    let output = timeout(TIMEOUT, quorate(endpoints, args).stdin(Stdio::null()).output()).await;
+    let output = timeout(DEADLINE, quorate(endpoints, args).stdin(Stdio::null()).output()).await;
     output.expect("the command ends in time").expect("the command can be run")
 }
 
@@ -56,7 +50,7 @@ fn text(bytes: &[u8]) -> String {
 
 /// Repeats `member list --detail` until `condition` accepts the members.
 async fn wait_for_details(endpoints: &[String], what: &str, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
-    wait_for(TIMEOUT, what, async || {
+    wait_for(what, async || {
         let (stdout, _) = expect_success(endpoints, &["member", "list", "--detail", "-w", "json"]).await;
         let list: Value = serde_json::from_str(&stdout).expect("the list is JSON");
         let members = list["members"].as_array().expect("the list has members").clone();
@@ -103,7 +97,7 @@ impl GuidedChange {
     async fn settings(&mut self) -> String {
         let mut cluster = None;
         loop {
-            let line = timeout(TIMEOUT, self.lines.next_line()).await.expect("the settings are printed in time").expect("text");
+            let line = timeout(DEADLINE, self.lines.next_line()).await.expect("the settings are printed in time").expect("text");
             let Some(line) = line else { panic!("no settings: {}", self.stderr().await) };
             if let Some(value) = line.strip_prefix("ETCD_INITIAL_CLUSTER=") {
                 cluster = Some(value.trim_matches('"').to_owned());
@@ -117,7 +111,7 @@ impl GuidedChange {
     /// Waits until the command has succeeded. Returns the rest of its output.
     async fn finish(mut self) -> String {
         let mut printed = String::new();
-        while let Some(line) = timeout(TIMEOUT, self.lines.next_line()).await.expect("the command ends in time").expect("text") {
+        while let Some(line) = timeout(DEADLINE, self.lines.next_line()).await.expect("the command ends in time").expect("text") {
             printed.push_str(&line);
             printed.push('\n');
         }
@@ -174,7 +168,7 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     cluster.members[second].pause();
     let third = (0..3).find(|&i| i != leader && i != second).unwrap();
     let alone = [cluster.members[third].endpoint()];
-    let (table, stderr) = expect_success(&alone, &["member", "list", "--detail", "-w", "table", "--command-timeout=1s"]).await;
+    let (table, stderr) = expect_success(&alone, &["member", "list", "--detail", "-w", "table", "--command-timeout=3s"]).await;
     assert!(stderr.contains("this list is not confirmed by a quorum"), "{stderr}");
     assert!(table.contains("no answer in time"), "{table}");
     assert_eq!(table.matches("unhealthy").count(), 3, "{table}");
@@ -215,7 +209,7 @@ async fn removal_that_loses_quorum_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_transfers_leadership_before_removal() {
-    let cluster = Cluster::start(3, &[]).await;
+    let cluster = Cluster::stable(3, &[]).await;
     all_healthy(&cluster.endpoints(), 3).await;
     let leader = cluster.leader().await;
     // The command gets only the leader's endpoint, and finds the others itself.
@@ -232,7 +226,7 @@ async fn leader_transfers_leadership_before_removal() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn dry_run_prints_steps_and_changes_nothing() {
-    let cluster = Cluster::start(3, &[]).await;
+    let cluster = Cluster::stable(3, &[]).await;
     let endpoints = cluster.endpoints();
     let members = all_healthy(&endpoints, 3).await;
     let leader = roles(&members).into_iter().find(|(_, role)| *role == "leader").unwrap().0.to_owned();
@@ -304,8 +298,8 @@ async fn interrupted_add_resumes() {
     let settings = first.settings().await;
     first.kill().await;
     // The repeated command prints the same settings, and `--timeout` limits its wait.
-    let stderr = expect_failure(&endpoints, &[&add[..], &["--timeout=1s"]].concat(), 1).await;
-    assert!(stderr.contains("not done within 1s: wait until m2 "), "{stderr}");
+    let stderr = expect_failure(&endpoints, &[&add[..], &["--timeout=4s"]].concat(), 1).await;
+    assert!(stderr.contains("not done within 4s: wait until m2 "), "{stderr}");
     let mut second = GuidedChange::start(&endpoints, &add);
     assert_eq!(second.settings().await, settings);
     start_member(joiner, settings).await;

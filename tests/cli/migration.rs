@@ -1,228 +1,40 @@
-//! Data moves between a real etcd 3.5.1 and quorate, in both directions, and stays the same.
+//! `migrate live` from one quorate cluster to another. The second suite has the tests with etcd.
 
-mod failures;
-mod live;
+use quorate_proto::authpb::permission::Type;
 
-use std::path::{Path, PathBuf};
-
-use quorate_proto::{
-    authpb::{Permission, permission::Type},
-    etcdserverpb::{
-        AlarmMember, AlarmRequest, AlarmType, AuthRoleGetRequest, AuthStatusRequest, AuthUserGetRequest, AuthUserListRequest,
-        CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseLeasesRequest, LeaseTimeToLiveRequest,
-        PutRequest, RangeRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request as Operation,
-    },
-    mvccpb::KeyValue,
-};
-use rand::{Rng, SeedableRng, rngs::StdRng};
-
-use crate::{
-    auth::{self, with_token},
-    clients::programs,
-    common::{Clients, Cluster, Member, ServerCommand, put, range_all},
-    snapshots::{make_dir, quorate, run},
+use crate::common::{
+    Cluster, auth,
+    migration::{Copying, STEPS, data, fail, run, write_randomly},
+    put, range_all, wait_until,
 };
 
-const STEPS: usize = 3000;
-
-/// What must stay the same.
-#[derive(Debug, PartialEq)]
-struct Facts {
-    revision: i64,
-    hash: u32,
-    compact_revision: i64,
-    pairs: Vec<KeyValue>,
-    /// Id, granted time and keys of each lease.
-    leases: Vec<(i64, i64, Vec<Vec<u8>>)>,
-    is_auth_enabled: bool,
-    auth_revision: u64,
-    /// Each user with its roles.
-    users: Vec<(String, Vec<String>)>,
-    permissions: Vec<Permission>,
-    alarms: Vec<AlarmMember>,
-}
-
-async fn facts(endpoint: &str) -> Facts {
-    let mut clients = Clients::to(endpoint).await;
-    let token = auth::log_in(&mut clients, "root").await;
-    macro_rules! ask {
-        ($client:ident.$method:ident($request:expr)) => {
-            clients.$client.$method(with_token(&token, $request)).await.unwrap().into_inner()
-        };
-    }
-    let all = ask!(kv.range(RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() }));
-    let hash = ask!(maintenance.hash_kv(HashKvRequest { revision: 0 }));
-    let mut leases = Vec::new();
-    for lease in ask!(lease.lease_leases(LeaseLeasesRequest {})).leases {
-        let found = ask!(lease.lease_time_to_live(LeaseTimeToLiveRequest { id: lease.id, keys: true }));
-        let mut keys: Vec<_> = found.keys.iter().map(|key| key.to_vec()).collect();
-        keys.sort();
-        leases.push((lease.id, found.granted_ttl, keys));
-    }
-    leases.sort();
-    let status = ask!(auth.auth_status(AuthStatusRequest {}));
-    let mut users = Vec::new();
-    for name in ask!(auth.user_list(AuthUserListRequest {})).users {
-        let roles = ask!(auth.user_get(AuthUserGetRequest { name: name.clone() })).roles;
-        users.push((name, roles));
-    }
-    Facts {
-        revision: all.header.unwrap().revision,
-        hash: hash.hash,
-        compact_revision: hash.compact_revision,
-        pairs: all.kvs,
-        leases,
-        is_auth_enabled: status.enabled,
-        auth_revision: status.auth_revision,
-        users,
-        permissions: ask!(auth.role_get(AuthRoleGetRequest { role: "r".into() })).perm,
-        alarms: ask!(maintenance.alarm(AlarmRequest::default())).alarms,
-    }
-}
-
-/// Fills a new cluster with random data, users and an alarm.
-async fn fill(clients: &mut Clients, seed: u64) {
-    write_randomly(clients, seed, STEPS).await;
-    auth::enable(clients, &[(Type::Readwrite, "app/", "app0"), (Type::Read, "other", "")]).await;
-    let token = auth::log_in(clients, "root").await;
-    let alarm = AlarmRequest { action: AlarmAction::Activate.into(), member_id: 7, alarm: AlarmType::Nospace.into() };
-    clients.maintenance.alarm(with_token(&token, alarm)).await.unwrap();
-}
-
-/// Puts and deletes keys, with transactions, leases and a compaction.
-async fn write_randomly(clients: &mut Clients, seed: u64, steps: usize) {
-    let mut random = StdRng::seed_from_u64(seed);
-    for id in 1..=5 {
-        clients.lease.lease_grant(LeaseGrantRequest { id, ttl: 3600 * id }).await.unwrap();
-    }
-    let mut revision = 1;
-    for step in 0..steps {
-        let put = |random: &mut StdRng| PutRequest {
-            key: format!("app/{}", random.random_range(0..500)).into(),
-            value: vec![b'v'; random.random_range(0..2000)].into(),
-            lease: if random.random_ratio(1, 5) { random.random_range(1..=5) } else { 0 },
-            ..PutRequest::default()
-        };
-        let from = random.random_range(0..500);
-        let delete = DeleteRangeRequest {
-            key: format!("app/{from}").into(),
-            range_end: format!("app/{from}~").into(),
-            ..DeleteRangeRequest::default()
-        };
-        let header = match random.random_range(0..10) {
-            0 => clients.kv.delete_range(delete).await.unwrap().into_inner().header,
-            1 => {
-                let second = PutRequest { key: "other".into(), ..put(&mut random) };
-                let operations = [Operation::RequestPut(put(&mut random)), Operation::RequestPut(second)];
-                let success = operations.map(|operation| RequestOp { request: Some(operation) }).into();
-                clients.kv.txn(TxnRequest { success, ..TxnRequest::default() }).await.unwrap().into_inner().header
-            }
-            _ => clients.kv.put(put(&mut random)).await.unwrap().into_inner().header,
-        };
-        revision = header.unwrap().revision;
-        if step == steps / 2 {
-            clients.kv.compact(CompactionRequest { revision: revision - 100, physical: true }).await.unwrap();
-        }
-    }
-    assert!(revision > steps as i64 / 2);
-}
-
-/// Starts members on directories that `make` creates, and checks that each has the expected data.
-async fn check(server: &ServerCommand, size: usize, expected: &Facts, make: impl Fn(&Member)) -> Cluster {
-    let mut cluster = Cluster::prepare(server, size, &[]);
-    cluster.members.iter().for_each(make);
-    cluster.members.iter_mut().for_each(Member::start);
-    cluster.all_ready().await.unwrap();
-    for member in &cluster.members {
-        assert_eq!(*expected, facts(&member.endpoint()).await);
-    }
-    cluster
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn quorate_moves_to_quorate() {
+    let (source, target) = (Cluster::single().await, Cluster::single().await);
+    let mut theirs = source.clients().await;
+    write_randomly(&mut theirs, 2, STEPS / 10).await;
+    auth::enable(&mut theirs, &[(Type::Readwrite, "app/", "app0")]).await;
+    run(&source, &target, &["--finish"]);
+    assert_eq!(data(&source).await, data(&target).await);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn real_etcd_gets_back_the_data_that_it_gave() {
-    let programs: PathBuf = programs::etcd().await;
-    let (etcd, etcdutl) = (ServerCommand::from_line(text(&programs.join("etcd"))), programs.join("etcdutl"));
-    let mut source = Cluster::start_with(&etcd, 1, &["--bcrypt-cost=4"]).await;
-    fill(&mut source.clients().await, 1).await;
-    let expected = facts(&source.members[0].endpoint()).await;
-    assert_eq!((expected.alarms.len(), expected.leases.len(), expected.users.len()), (1, 5, 3));
+async fn a_wrong_cluster_can_be_corrected() {
+    let (source, other, target) = (Cluster::single().await, Cluster::single().await, Cluster::single().await);
+    put(&mut source.clients().await, "k", "v").await;
+    assert!(fail(&target, &target, &[]).contains("the cluster to copy from is this one"));
 
-    // The directory of a killed member.
-    source.members[0].kill();
-    let from = source.members[0].data_dir.clone();
-    let under_test = ServerCommand::under_test();
-    let mut ours = check(&under_test, 3, &expected, |member| make_dir(&["migrate", "import", text(&from)], member)).await;
+    // A used cluster does not even write the step to its log. Its last own entry there is the cluster version.
+    let member = &source.members[0];
+    wait_until("the cluster has a version", async || member.log_text().contains("set cluster version")).await;
+    let mut used = source.clients().await;
+    let index = used.status().await.unwrap().raft_index;
+    assert!(fail(&other, &source, &[]).contains("not empty"));
+    assert_eq!(used.status().await.unwrap().raft_index, index);
 
-    // A snapshot, restored by etcd's own tool.
-    let (snapshot, endpoint) = (ours.dir().join("snapshot.db"), ours.members[0].endpoint());
-    let log_in = format!("--user=root:{}", auth::PASSWORD);
-    quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &endpoint, &log_in]);
-    assert!(run(&etcdutl, &["snapshot", "status", text(&snapshot)]).contains(&format!(", {}, ", expected.revision)));
-    let restored = check(&etcd, 3, &expected, |member| {
-        run(&etcdutl, &member.creation_flags(&["snapshot", "restore", text(&snapshot)]));
-    })
-    .await;
-    drop(restored);
-
-    // A running member.
-    let live = ["migrate", "export", "--endpoints", &endpoint, &log_in];
-    let exported = check(&etcd, 1, &expected, |member| make_dir(&live, member)).await;
-    rewrite(exported).await;
-
-    // The directory of a killed member.
-    ours.members[1].kill();
-    let from = ours.members[1].data_dir.clone();
-    check(&etcd, 3, &expected, |member| make_dir(&["migrate", "export", text(&from)], member)).await;
-}
-
-#[tokio::test]
-async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
-    let etcd = ServerCommand::from_line(text(&programs::etcd().await.join("etcd")));
-    let source = Cluster::single().await;
-    put(&mut source.clients().await, "exported", "v").await;
-    let mut cluster = Cluster::unjoined(&etcd, 2, &["--strict-reconfig-check=false"]);
-    let [first, second] = &mut cluster.members[..] else { unreachable!() };
-    first.set_initial_cluster(&format!("m1={}", first.peer_url()), "new");
-    make_dir(&["migrate", "export", "--endpoints", &source.endpoints()[0]], first);
-    first.restart().await;
-    quorate(&["etcdctl", "--endpoints", &first.endpoint(), "member", "add", "m2", "--peer-urls", &second.peer_url()]);
-    second.set_initial_cluster(&format!("m1={},m2={}", first.peer_url(), second.peer_url()), "existing");
-    second.restart().await;
-    let mut clients = Clients::to(&second.endpoint()).await;
-    assert_eq!(range_all(&mut clients).await.unwrap().count, 1);
-
-    // The commit index in etcd's log does not include the last write.
-    let leader = cluster.leader().await;
-    put(&mut clients, "acknowledged", "v").await;
-    cluster.members.iter_mut().for_each(Member::kill);
-    let mut imported = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    make_dir(&["migrate", "import", text(&cluster.members[leader].data_dir)], &imported.members[0]);
-    imported.members[0].restart().await;
-    assert_eq!(range_all(&mut imported.clients().await).await.unwrap().count, 2);
-}
-
-/// Deletes, compacts and writes, so that etcd changes and frees most pages of the file. Then
-/// restarts it.
-async fn rewrite(mut cluster: Cluster) {
-    let mut clients = cluster.clients().await;
-    let token = auth::log_in(&mut clients, "root").await;
-    let disarm = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id: 7, alarm: AlarmType::Nospace.into() };
-    clients.maintenance.alarm(with_token(&token, disarm)).await.unwrap();
-    let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), ..DeleteRangeRequest::default() };
-    let revision = clients.kv.delete_range(with_token(&token, all)).await.unwrap().into_inner().header.unwrap().revision;
-    clients.kv.compact(with_token(&token, CompactionRequest { revision, physical: true })).await.unwrap();
-    for number in 0..100 {
-        let put = PutRequest { key: format!("new/{number}").into(), value: vec![b'n'; 3000].into(), ..PutRequest::default() };
-        clients.kv.put(with_token(&token, put)).await.unwrap();
-    }
-    let before = facts(&cluster.members[0].endpoint()).await;
-    assert_eq!(before.pairs.len(), 100);
-    cluster.members[0].kill();
-    cluster.members[0].restart().await;
-    assert_eq!(before, facts(&cluster.members[0].endpoint()).await);
+    drop(Copying::start(&other, &target));
+    run(&source, &target, &["--finish"]);
+    let kept = range_all(&mut target.clients().await).await.unwrap().kvs;
+    assert_eq!(kept, range_all(&mut used).await.unwrap().kvs);
+    assert!(fail(&other, &target, &["--abort"]).contains("receives data from cluster"));
 }

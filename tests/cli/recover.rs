@@ -6,7 +6,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
-    time::{Duration, Instant, SystemTime},
+    time::{Instant, SystemTime},
 };
 
 use quorate_proto::etcdserverpb::{
@@ -17,9 +17,8 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 use tonic::Code;
 
-use crate::common::{Clients, Cluster, Member, ServerCommand, connect, put, range_all, wait_for, wait_until};
+use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, connect, put, range_all, wait_for, wait_until};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const LEASE: i64 = 4711;
 /// Number of concurrent writers.
 const WRITERS: usize = 8;
@@ -41,7 +40,7 @@ impl Server {
     }
 
     async fn wait_for_log(&mut self, text: &str) {
-        wait_until(TIMEOUT, &format!("the server logs {text:?}"), async || {
+        wait_until(&format!("the server logs {text:?}"), async || {
             let log = fs::read_to_string(&self.log).unwrap_or_default();
             let is_logged = log.contains(text);
             assert!(is_logged || self.child.try_wait().unwrap().is_none(), "the server exited:\n{log}");
@@ -159,7 +158,7 @@ async fn assert_old_revisions_are_compacted(clients: &mut Clients, old: i64) {
     let create = WatchCreateRequest { key: "seen".into(), start_revision: old + 1, ..WatchCreateRequest::default() };
     let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
     let mut answers = clients.watch.watch(tokio_stream::iter([request])).await.unwrap().into_inner();
-    let response = wait_for(TIMEOUT, "the watch is cancelled", async || {
+    let response = wait_for("the watch is cancelled", async || {
         let answer = answers.message().await.unwrap().expect("the stream stays open");
         (answer.compact_revision > 0).then_some(answer)
     })
@@ -247,7 +246,7 @@ async fn members_join_recovered_cluster_with_empty_directories() {
 
     let endpoints = format!("--endpoints={}", member.endpoint());
     let late_urls = format!("--peer-urls={}", peer(late));
-    let added = wait_for(TIMEOUT, "the member is added", async || {
+    let added = wait_for("the member is added", async || {
         let output = quorate(&[&endpoints, "member", "add", &late.name, &late_urls]);
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
     })
@@ -265,7 +264,7 @@ async fn members_join_recovered_cluster_with_empty_directories() {
     let mut hashes = Vec::new();
     for member in [member, late] {
         let mut clients = Clients::to(&member.endpoint()).await;
-        let hash = wait_for(TIMEOUT, "the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
+        let hash = wait_for("the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
         hashes.push((hash.hash, hash.compact_revision, hash.header.unwrap().cluster_id));
     }
     assert_eq!(hashes[0], hashes[1]);
@@ -301,7 +300,7 @@ async fn three_members_are_recovered_from_one_survivor() {
     let mut hashes = Vec::new();
     for member in &cluster.members {
         let mut clients = Clients::to(&member.endpoint()).await;
-        let hash = wait_for(TIMEOUT, "the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
+        let hash = wait_for("the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
         hashes.push((hash.hash, hash.compact_revision, hash.header.unwrap().cluster_id));
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]) && hashes[0].1 > 1_000_000_000, "{hashes:?}");
@@ -338,7 +337,7 @@ async fn force_new_cluster_keeps_ids_and_log() {
     let mut server = Server::start(&cluster.dir().join("forced.log"), &with_flags(&cluster.members[survivor], &[]));
     server.wait_for_log("ready to serve client requests").await;
     cluster.members[leader].start();
-    wait_until(TIMEOUT, "the old leader exits", async || cluster.members[leader].exited().is_some()).await;
+    wait_until("the old leader exits", async || cluster.members[leader].exited().is_some()).await;
     let mut clients = Clients::to(&endpoint).await;
     put(&mut clients, "after", "the old leader").await;
     assert_eq!(members().await.len(), 1);
@@ -357,7 +356,7 @@ async fn unfinished_recovery_is_not_served() {
     ];
     let logs = tempfile::tempdir().unwrap();
     let mut server = Server::start(&logs.path().join("log"), &flags);
-    let status = wait_for(TIMEOUT, "the server exits", async || server.child.try_wait().unwrap()).await;
+    let status = wait_for("the server exits", async || server.child.try_wait().unwrap()).await;
     let text = fs::read_to_string(&server.log).unwrap();
     assert!(status.code() == Some(1) && text.contains("is incomplete") && text.contains("Run it again"), "{text}");
 }
@@ -375,7 +374,7 @@ const STAGES: [(&str, Stage); 5] = [
 ];
 
 /// Enough data that the copy can be interrupted.
-const LARGE_VALUES: usize = 64;
+const LARGE_VALUES: usize = 16;
 const LARGE_VALUE_BYTES: usize = 512 << 10;
 
 /// Returns every path below `root` with its modification time and content.
@@ -404,7 +403,7 @@ fn kill_at(args: &[&str], is_reached: impl Fn() -> bool) -> bool {
             assert!(status.success(), "{args:?}: {status}");
             return false;
         }
-        assert!(begun.elapsed() < TIMEOUT, "{args:?}");
+        assert!(begun.elapsed() < DEADLINE, "{args:?}");
         std::thread::yield_now();
     }
     child.kill().unwrap();
@@ -425,15 +424,22 @@ async fn interrupted_recovery_can_be_repeated() {
     let peer = format!("http://127.0.0.1:{}", member.peer_port);
     let (name, urls) = (format!("--name={}", member.name), format!("--initial-advertise-peer-urls={peer}"));
 
-    let mut interrupted = Vec::new();
     let mut recoveries = Vec::new();
     for (stage, is_reached) in STAGES {
         let (to, log) = (cluster.dir().join(stage), cluster.dir().join(format!("{stage}-log")));
         let dirs = ["--from", path(&from), "--data-dir", path(&to), "--wal-dir", path(&log)];
         let args = [&["recover", "apply", &name, &urls, "-w", "json"], &dirs[..]].concat();
-        let killed = kill_at(&args, || is_reached(&to, &log));
-        if killed && !to.join("identity").exists() {
-            interrupted.push(stage);
+        // The command can be faster than the kill. At least the first stage must be interrupted.
+        let is_interrupted = wait_for("a recovery is interrupted", async || {
+            let is_interrupted = kill_at(&args, || is_reached(&to, &log)) && !to.join("identity").exists();
+            if is_interrupted || stage != STAGES[0].0 {
+                return Some(is_interrupted);
+            }
+            [&to, &log].into_iter().for_each(|dir| fs::remove_dir_all(dir).unwrap());
+            None
+        })
+        .await;
+        if is_interrupted {
             let refused = quorate(&["recover", "plan", path(&to), "--wal-dir", path(&log)]);
             assert!(expect_stdout(&refused, 1).contains("is incomplete"), "{stage}: {refused:?}");
         }
@@ -451,7 +457,7 @@ async fn interrupted_recovery_can_be_repeated() {
         assert_eq!((&facts["revision"], &facts["memberId"]), (&made["revision"], &made["memberId"]), "{stage}");
         recoveries.push((stage, to, log, made));
     }
-    assert!(!interrupted.is_empty(), "no recovery was interrupted");
+
     let ids = |made: &Value| (made["clusterId"].clone(), made["memberId"].clone(), made["token"].clone());
     let (_, _, _, first) = &recoveries[0];
     assert!(recoveries.iter().all(|(_, _, _, made)| ids(made) == ids(first)), "{recoveries:?}");

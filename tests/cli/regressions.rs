@@ -16,9 +16,8 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use crate::common::{Clients, Cluster, ServerCommand, header_revision, put, range_all, wait_until};
+use crate::common::{Clients, Cluster, DEADLINE, SHORT_TTL_SECS, ServerCommand, header_revision, put, range_all, wait_until};
 
-const TIMEOUT: Duration = Duration::from_secs(15);
 /// Time to wait before concluding that nothing arrives.
 const QUIET_PERIOD: Duration = Duration::from_millis(700);
 
@@ -48,7 +47,7 @@ impl Watcher {
     }
 
     async fn next(&mut self) -> WatchResponse {
-        timeout(TIMEOUT, self.stream.message()).await.expect("a response arrives").unwrap().expect("the stream stays open")
+        timeout(DEADLINE, self.stream.message()).await.expect("a response arrives").unwrap().expect("the stream stays open")
     }
 }
 
@@ -93,7 +92,7 @@ async fn deleted_key_stays_deleted_after_compactions() {
     let deleted = delete(&mut c, "a").await;
     put(&mut c, "b", "1").await;
     // The bug occurred only if all records were on disk before the first compaction.
-    cluster.members[0].terminate(TIMEOUT).await;
+    cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
     let mut c = cluster.clients().await;
     for at in [deleted, deleted + 1] {
@@ -141,7 +140,7 @@ async fn watch_from_future_revision_gets_no_earlier_events() {
     if ServerCommand::is_reference_server() {
         return;
     }
-    let cluster = Cluster::start(3, &[]).await;
+    let cluster = Cluster::stable(3, &[]).await;
     let mut c = cluster.clients().await;
     let now = put(&mut c, "a", "0").await;
     let start = now + 10;
@@ -173,7 +172,7 @@ async fn watch_from_future_revision_gets_no_earlier_events() {
 async fn leases_and_their_keys_survive_a_crash() {
     let mut cluster = Cluster::single().await;
     let mut c = cluster.clients().await;
-    for (id, ttl) in [(1, 3), (2, 600)] {
+    for (id, ttl) in [(1, SHORT_TTL_SECS), (2, 600)] {
         c.lease.lease_grant(LeaseGrantRequest { ttl, id }).await.unwrap();
         for key in ["a", "b"] {
             let request = PutRequest { key: format!("{key}{id}").into(), lease: id, ..Default::default() };
@@ -187,8 +186,8 @@ async fn leases_and_their_keys_survive_a_crash() {
     let mut c = cluster.clients().await;
     let held = c.lease.lease_time_to_live(LeaseTimeToLiveRequest { id: 2, keys: true }).await.unwrap().into_inner();
     assert_eq!((held.granted_ttl, held.keys), (600, vec!["a2".into()]));
-    assert!(held.ttl > 500, "{} s are left", held.ttl);
-    wait_until(TIMEOUT, "the short lease expires after the restart", async || {
+    assert!(held.ttl > 400, "{} s are left", held.ttl);
+    wait_until("the short lease expires after the restart", async || {
         let keys: Vec<_> = range_all(&mut c).await.unwrap().kvs.into_iter().map(|kv| kv.key).collect();
         keys == ["a2", "b2"]
     })

@@ -16,15 +16,11 @@ use tokio::{
 };
 use tonic::Code;
 
-use crate::common::{Clients, Cluster, range_all};
+use crate::common::{Clients, Cluster, DEADLINE, range_all};
 
 const CLIENTS: usize = 8;
-/// Time after which a retrying client reports an error. A restart needs far less, but other tests
-/// may keep the processors busy, and two requests without a response already take 4 s.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Stats {
@@ -44,7 +40,7 @@ async fn retrying_clients_see_no_error_in_a_rolling_restart() {
     // One of the three is the leader.
     for at in 0..3 {
         cluster.leader().await;
-        let status = cluster.members[at].terminate(STOP_TIMEOUT).await;
+        let status = cluster.members[at].terminate().await;
         assert!(status.success(), "{status}");
         cluster.members[at].restart().await;
     }
@@ -63,7 +59,7 @@ async fn retrying_clients_see_no_error_in_a_rolling_restart() {
 }
 
 /// Writes and reads back in a loop, and switches to another member after each failure. Returns an
-/// error if retries take longer than [`RETRY_TIMEOUT`].
+/// error if retries take longer than [`DEADLINE`].
 async fn write(number: usize, endpoints: Vec<String>, stop: Arc<AtomicBool>) -> Result<Stats, String> {
     let mut stats = Stats::default();
     let mut at = number;
@@ -71,13 +67,14 @@ async fn write(number: usize, endpoints: Vec<String>, stop: Arc<AtomicBool>) -> 
     while !stop.load(Ordering::SeqCst) {
         let (begun, mut failed) = (Instant::now(), String::new());
         loop {
-            match timeout(REQUEST_TIMEOUT, put_and_get(&mut clients, &endpoints[at % endpoints.len()], number, stats.puts)).await
-            {
+            // Later attempts wait longer, so that a slow machine finishes too.
+            let limit = REQUEST_TIMEOUT + begun.elapsed();
+            match timeout(limit, put_and_get(&mut clients, &endpoints[at % endpoints.len()], number, stats.puts)).await {
                 Ok(Ok(())) => break,
                 Ok(Err(error)) => failed = error,
-                Err(_) => failed = format!("no answer within {REQUEST_TIMEOUT:?}"),
+                Err(_) => failed = format!("no answer within {limit:?}"),
             }
-            if begun.elapsed() > RETRY_TIMEOUT {
+            if begun.elapsed() > DEADLINE {
                 return Err(format!("client {number} tried for {:?}; last: {failed}", begun.elapsed()));
             }
             clients = None;

@@ -14,13 +14,14 @@ use std::{
     process::{Child, Command, ExitStatus, Stdio},
     sync::mpsc::{Receiver, channel},
     thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-const DEADLINE: Duration = Duration::from_secs(60);
+use crate::common::DEADLINE;
+
 const READY: &str = "ready to serve client requests";
 
 /// A running `serve` process and its log. Dropping it kills the process.

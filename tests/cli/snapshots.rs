@@ -1,34 +1,17 @@
 //! Snapshots in etcd's file format: saved from a running member, restored to new clusters.
 
-use std::{
-    ffi::OsStr,
-    io::Read,
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::{io::Read, path::Path};
 
 use flate2::read::GzDecoder;
 use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest};
 
-use crate::common::{Clients, Cluster, Member, ServerCommand, put, range_all};
+use crate::common::{
+    Clients, Cluster, Member, ServerCommand,
+    blocking::{make_dir, quorate},
+    put, range_all,
+};
 
 const LEASE: i64 = 4711;
-
-/// Runs a command that must succeed. Returns its output.
-pub fn run(program: &Path, args: &[impl AsRef<OsStr>]) -> String {
-    let output = Command::new(program).args(args).stdin(Stdio::null()).output().unwrap();
-    assert!(output.status.success(), "{}: {}", program.display(), String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-pub fn quorate(args: &[&str]) -> String {
-    run(Path::new(env!("CARGO_BIN_EXE_quorate")), args)
-}
-
-/// Runs a command that makes the directory of a member that has not started yet.
-pub fn make_dir(command: &[&str], member: &Member) {
-    run(Path::new(env!("CARGO_BIN_EXE_quorate")), &member.creation_flags(command));
-}
 
 /// Starts a new cluster of this size from a snapshot.
 pub async fn restored(snapshot: &Path, size: usize) -> Cluster {

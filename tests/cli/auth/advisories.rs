@@ -13,8 +13,10 @@ use quorate_proto::{
 };
 use tonic::Request;
 
-use super::{BAD_TOKEN, DENIED, NO_USER, PASSWORD, cluster, enable, grant, leader, log_in, put, range, refused, with_token};
-use crate::common::{Clients, Cluster};
+use crate::common::{
+    Clients, Cluster,
+    auth::{BAD_TOKEN, DENIED, NO_USER, PASSWORD, cluster, enable, grant, leader, log_in, put, range, refused, with_token},
+};
 
 async fn first_watch_response(clients: &mut Clients, token: &str, key: &str, range_end: &str) -> WatchResponse {
     let (key, range_end) = (key.to_owned().into(), range_end.to_owned().into());
@@ -27,8 +29,7 @@ async fn first_watch_response(clients: &mut Clients, token: &str, key: &str, ran
     stream.message().await.unwrap().expect("an answer")
 }
 
-/// In etcd, permission to read `k` allowed a watch from `k` to the end, with a zero byte as the
-/// range end.
+/// A watch needs the permission to read its whole range.
 #[tokio::test]
 async fn ghsa_xg4h_6gfc_h4m8_open_ended_watch_needs_permission_for_its_range() {
     let cluster = cluster(1, &[], &[(Type::Read, "k", "")]).await;
@@ -183,18 +184,20 @@ async fn pr_15619_empty_permission_range_is_refused() {
 #[tokio::test]
 async fn pr_14648_snapshot_contains_users_and_permissions() {
     let flags = ["--bcrypt-cost=4", "--snapshot-catchup-entries=10", "--snapshot-count=10"];
-    let mut cluster = Cluster::start(3, &flags).await;
+    let mut cluster = Cluster::stable(3, &flags).await;
     let stopped = (cluster.leader().await + 1) % 3;
     let running = (stopped + 1) % 3;
     cluster.members[stopped].kill();
     let mut clients = Clients::to(&cluster.members[running].endpoint()).await;
     enable(&mut clients, &[(Type::Readwrite, "a", "b")]).await;
     let (root, alice) = (log_in(&mut clients, "root").await, log_in(&mut clients, "alice").await);
-    let value = vec![b'x'; 64 * 1024];
+    let value = vec![b'x'; 8 * 1024];
     for number in 0..300 {
         let put = PutRequest { key: format!("a{number}").into(), value: value.clone().into(), ..Default::default() };
         clients.kv.put(with_token(&alice, put)).await.unwrap();
     }
+    // A physical compaction waits for a flush, after which the log is cut.
+    clients.kv.compact(with_token(&root, CompactionRequest { revision: 2, physical: true })).await.unwrap();
     cluster.members[stopped].restart().await;
     let mut restarted = Clients::to(&cluster.members[stopped].endpoint()).await;
     restarted.kv.put(with_token(&alice, put("a"))).await.unwrap();
@@ -212,7 +215,8 @@ async fn pr_14648_snapshot_contains_users_and_permissions() {
 
 #[tokio::test]
 async fn pr_20874_forwarded_promotion_keeps_its_callers_permissions() {
-    let cluster = cluster(3, &[], &[]).await;
+    let cluster = Cluster::stable(3, &["--bcrypt-cost=4"]).await;
+    enable(&mut cluster.clients().await, &[]).await;
     let root = log_in(&mut cluster.clients().await, "root").await;
     let follower = (leader(&cluster, &root).await + 1) % 3;
     let mut clients = Clients::to(&cluster.members[follower].endpoint()).await;

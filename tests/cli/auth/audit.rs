@@ -13,12 +13,17 @@ use quorate_proto::{
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{BAD_TOKEN, DENIED, NO_USER, cluster, log_in, put, range, refused, with_token};
-use crate::common::{Cluster, wait_for};
+use crate::common::{
+    Cluster,
+    auth::{BAD_TOKEN, DENIED, NO_USER, cluster, log_in, put, range, refused, with_token},
+    wait_for,
+};
 
 fn lines(path: &Path) -> Vec<Value> {
     let text = std::fs::read_to_string(path).unwrap();
-    text.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))).collect()
+    // The last line may be written only in part.
+    let complete = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    complete.map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))).collect()
 }
 
 async fn start_with_audit_log(flags: &[&str], grants: &[(Type, &str, &str)]) -> (Cluster, tempfile::TempDir, std::path::PathBuf) {
@@ -30,7 +35,7 @@ async fn start_with_audit_log(flags: &[&str], grants: &[(Type, &str, &str)]) -> 
 
 /// Waits until the verdict of the last line contains `last`, and returns all lines.
 async fn entries(path: &Path, last: &str) -> Vec<Value> {
-    wait_for(Duration::from_secs(10), "the audit log has all entries", async || {
+    wait_for("the audit log has all entries", async || {
         let lines = lines(path);
         lines.last()?["verdict"].as_str()?.contains(last).then_some(lines)
     })
@@ -119,7 +124,7 @@ async fn invalid_requests_are_audited() {
         ("", "user add", "eve", long),
     ];
     let expected = expected.map(expected_columns);
-    let columns: Vec<_> = wait_for(Duration::from_secs(10), "the audit log has all entries", async || {
+    let columns: Vec<_> = wait_for("the audit log has all entries", async || {
         let refused: Vec<_> = lines(&path).iter().filter(|line| line["verdict"] != "ok").map(columns).collect();
         (refused.len() >= expected.len()).then_some(refused)
     })
@@ -153,7 +158,7 @@ async fn audit_log_names_changed_keys_and_revisions() {
     clients.kv.txn(with_token(&root, txn)).await.unwrap();
     let before = clients.auth.auth_status(AuthStatusRequest {}).await.unwrap().into_inner().auth_revision;
     clients.auth.role_add(with_token(&root, AuthRoleAddRequest { name: "s".into() })).await.unwrap();
-    let entries = wait_for(Duration::from_secs(10), "the audit log has all entries", async || {
+    let entries = wait_for("the audit log has all entries", async || {
         let lines = lines(&path);
         (lines.last()?["subject"] == "s").then_some(lines)
     })
@@ -174,13 +179,13 @@ async fn audit_log_survives_rotation() {
     let root = log_in(&mut clients, "root").await;
     let moved = dir.path().join("audit.1");
     std::fs::rename(&path, &moved).unwrap();
-    wait_for(Duration::from_secs(20), "a new file is created", async || {
+    wait_for("a new file is created", async || {
         clients.kv.put(with_token(&root, put("k"))).await.unwrap();
         path.exists().then_some(())
     })
     .await;
     clients.kv.put(with_token(&root, put("last"))).await.unwrap();
-    wait_for(Duration::from_secs(10), "entries are written to the new file", async || {
+    wait_for("entries are written to the new file", async || {
         lines(&path).iter().any(|line| line["ranges"][0]["key"] == "last").then_some(())
     })
     .await;
@@ -193,21 +198,29 @@ async fn writes_of_disconnected_clients_are_audited() {
     let (mut cluster, _dir, path) = start_with_audit_log(&[], &[(Type::Readwrite, "k", "l")]).await;
     let mut clients = cluster.clients().await;
     let alice = log_in(&mut clients, "alice").await;
-    for number in 0..300_u64 {
-        let limit = Duration::from_micros(100 + number * 10);
-        let _ = timeout(limit, clients.kv.put(with_token(&alice, put(&format!("k{number:03}"))))).await;
+    // The limit grows until writes are answered. So on any machine, some are cancelled while they are applied.
+    let (mut limit, mut number, mut answered) = (Duration::from_micros(100), 0, 0);
+    while answered < 20 {
+        number += 1;
+        match timeout(limit, clients.kv.put(with_token(&alice, put(&format!("k{number}"))))).await {
+            Ok(answer) => {
+                answer.unwrap();
+                answered += 1;
+            }
+            Err(_) => limit += limit / 32,
+        }
     }
     let stored = clients.kv.range(with_token(&alice, range("k", "l"))).await.unwrap().into_inner();
     let stored: BTreeSet<String> = stored.kvs.iter().map(|kv| String::from_utf8(kv.key.to_vec()).unwrap()).collect();
     // The server writes all entries before it exits.
-    assert!(cluster.members[0].terminate(Duration::from_secs(30)).await.success());
+    assert!(cluster.members[0].terminate().await.success());
     let entries = lines(&path);
     let entries: BTreeSet<String> = entries
         .iter()
         .filter(|line| line["operation"] == "put" && line["verdict"] == "ok")
         .map(|line| line["ranges"][0]["key"].as_str().unwrap().to_owned())
         .collect();
-    assert!(stored.len() > 10, "only {} writes were applied", stored.len());
+    assert!(stored.len() >= answered, "only {} writes were applied", stored.len());
     let missing: Vec<_> = stored.difference(&entries).collect();
     assert!(missing.is_empty(), "{} of {} writes are not in the audit log: {missing:?}", missing.len(), stored.len());
 }

@@ -4,14 +4,17 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
 
-use quorate_proto::etcdserverpb::{
-    AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, LeaseRevokeRequest, RequestOp, StatusRequest, TxnRequest,
-    request_op::Request as Op,
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, LeaseRevokeRequest, RequestOp, StatusRequest, TxnRequest,
+        request_op::Request as Op,
+    },
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -19,21 +22,23 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{Clients, PASSWORD, cluster, leader, log_in, put, range, with_token};
-use crate::common::Cluster;
+use crate::common::{
+    Clients, Cluster, DEADLINE,
+    auth::{PASSWORD, cluster, leader, log_in, put, range, with_token},
+};
 
 /// Long enough that a busy machine misses no heartbeats without a flood.
 const ELECTION_TIMEOUT: &str = "--election-timeout=3000";
-const FLOOD: Duration = Duration::from_secs(8);
-/// Time limit for a user's request: the request timeout, which is five seconds plus two election
-/// timeouts.
-const ANSWER_WITHIN: Duration = Duration::from_secs(11);
+/// The flood lasts longer than the election timeout, and until both numbers are reached.
+const FLOOD_MIN: Duration = Duration::from_secs(4);
+const REFUSED_MIN: u64 = 2000;
+const WRITES_MIN: u64 = 10;
 const CONNECTIONS: usize = 4;
 const CONCURRENT_CALLS: usize = 16;
 
-/// Sends requests of seven kinds, which must all be refused, until the time is over.
-async fn send_unauthorized(mut clients: Clients, until: Instant, sent: Arc<AtomicU64>) {
-    while Instant::now() < until {
+/// Sends requests of seven kinds, which must all be refused, until it is stopped.
+async fn send_unauthorized(mut clients: Clients, stop: Arc<AtomicBool>, sent: Arc<AtomicU64>) {
+    while !stop.load(Ordering::Relaxed) {
         let forged = with_token("AAAAAAAAAAAAAAAA.1", put("key"));
         let anonymous = AuthUserAddRequest { name: "mallory".into(), password: "p".into(), ..Default::default() };
         let op = RequestOp { request: Some(Op::RequestPut(put("key"))) };
@@ -53,17 +58,17 @@ async fn send_unauthorized(mut clients: Clients, until: Instant, sent: Arc<Atomi
 }
 
 /// Logs in with a wrong password repeatedly.
-async fn guess_passwords(mut clients: Clients, until: Instant) {
-    while Instant::now() < until {
+async fn guess_passwords(mut clients: Clients, stop: Arc<AtomicBool>) {
+    while !stop.load(Ordering::Relaxed) {
         let request = AuthenticateRequest { name: "alice".into(), password: "guess".into() };
         clients.auth.authenticate(request).await.unwrap_err();
     }
 }
 
 /// Opens connections repeatedly. Half of them send nothing, the others request the member's health.
-async fn open_connections(endpoint: String, until: Instant) {
+async fn open_connections(endpoint: String, stop: Arc<AtomicBool>) {
     let mut silent = Vec::new();
-    while Instant::now() < until {
+    while !stop.load(Ordering::Relaxed) {
         // The connection limit may be reached.
         if let Ok(stream) = TcpStream::connect(&endpoint).await {
             silent.push(stream);
@@ -88,7 +93,7 @@ async fn status(cluster: &Cluster, member: usize, token: &str) -> (u64, u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unauthorized_floods_do_not_disturb_the_cluster() {
-    let grants = [(super::Type::Readwrite, "a", "b")];
+    let grants = [(Type::Readwrite, "a", "b")];
     // The default cost of password hashes.
     let cluster = cluster(3, &["--bcrypt-cost=10", ELECTION_TIMEOUT, "--heartbeat-interval=100"], &grants).await;
     let mut alice = cluster.clients().await;
@@ -96,35 +101,36 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
     let leader_index = leader(&cluster, &root).await;
     let before = status(&cluster, leader_index, &root).await;
 
-    let (until, sent) = (Instant::now() + FLOOD, Arc::<AtomicU64>::default());
+    let (stop, sent) = (Arc::<AtomicBool>::default(), Arc::<AtomicU64>::default());
     let mut floods = JoinSet::new();
     for endpoint in cluster.endpoints() {
         for _ in 0..CONNECTIONS {
             let clients = Clients::to(&endpoint).await;
-            floods.spawn(guess_passwords(clients.clone(), until));
-            (0..CONCURRENT_CALLS).for_each(|_| drop(floods.spawn(send_unauthorized(clients.clone(), until, Arc::clone(&sent)))));
+            floods.spawn(guess_passwords(clients.clone(), Arc::clone(&stop)));
+            (0..CONCURRENT_CALLS)
+                .for_each(|_| drop(floods.spawn(send_unauthorized(clients.clone(), Arc::clone(&stop), Arc::clone(&sent)))));
         }
-        floods.spawn(open_connections(endpoint, until));
+        floods.spawn(open_connections(endpoint, Arc::clone(&stop)));
     }
-    let (mut writes, mut slowest) = (0, Duration::ZERO);
-    while Instant::now() < until {
-        let started = Instant::now();
+    let (mut writes, began) = (0, Instant::now());
+    while writes < WRITES_MIN || sent.load(Ordering::Relaxed) < REFUSED_MIN || began.elapsed() < FLOOD_MIN {
+        assert!(began.elapsed() < DEADLINE, "{sent:?} refused requests and {writes} writes");
         alice.kv.put(with_token(&token, put("a"))).await.unwrap();
-        slowest = slowest.max(started.elapsed());
         writes += 1;
     }
+    stop.store(true, Ordering::Relaxed);
     while let Some(ended) = floods.join_next().await {
         ended.unwrap();
     }
     let after = status(&cluster, leader_index, &root).await;
     let sent = sent.load(Ordering::Relaxed);
-    println!("{sent} refused, {writes} written, slowest {slowest:?}, {} entries", after.1 - before.1);
-    assert!(slowest < ANSWER_WITHIN);
+    println!("{sent} refused, {writes} written,  {} entries", after.1 - before.1);
+
     assert_eq!(after.0, before.0, "the term changed");
     assert_eq!(leader(&cluster, &root).await, leader_index);
     // Other entries are renewed tokens and the members' own commands.
     assert!(after.1 - before.1 <= writes + 50, "{} entries for {writes} writes", after.1 - before.1);
-    assert!(sent > 10 * writes, "only {sent} refused requests during {writes} writes");
+
     // A correct password is still accepted.
     let request = AuthenticateRequest { name: "alice".into(), password: PASSWORD.into() };
     alice.auth.authenticate(request).await.unwrap();

@@ -3,15 +3,16 @@
 use std::{
     net::{IpAddr, Ipv4Addr},
     path::Path,
-    time::Duration,
 };
 
 use quorate_proto::etcdserverpb::AuthenticateRequest;
 use tokio::{task::JoinSet, time::timeout};
 use tonic::transport::Endpoint;
 
-use super::{cluster, log_in, refused};
-use crate::common::Clients;
+use crate::common::{
+    Clients, DEADLINE,
+    auth::{cluster, log_in, refused},
+};
 
 /// Connects from 127.0.0.2.
 async fn connect_from_other_address(endpoint: &str) -> Clients {
@@ -35,7 +36,7 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
         });
     }
     let mut attacker = attacker.clone();
-    timeout(Duration::from_secs(30), async {
+    timeout(DEADLINE, async {
         loop {
             let request = AuthenticateRequest { name: "alice".into(), password: "another guess".into() };
             if refused(attacker.auth.authenticate(request).await) == "etcdserver: too many requests" {
@@ -46,7 +47,7 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
     .await
     .expect("the guesses reach the limit");
     let mut clients = cluster.clients().await;
-    timeout(Duration::from_secs(30), log_in(&mut clients, "alice")).await.expect("alice can log in");
+    timeout(DEADLINE, log_in(&mut clients, "alice")).await.expect("alice can log in");
     assert!(!flood.is_empty());
     flood.shutdown().await;
 }

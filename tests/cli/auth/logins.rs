@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::future::join_all;
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
@@ -15,8 +16,11 @@ use quorate_proto::{
 };
 use tokio::{process::Command, task::JoinSet};
 
-use super::{BAD_TOKEN, DENIED, PASSWORD, cluster, leader, log_in, put, range, refused, with_token};
-use crate::common::{Clients, wait_for, wait_until};
+use crate::common::{
+    Clients, SHORT_TTL_SECS,
+    auth::{BAD_TOKEN, DENIED, PASSWORD, cluster, leader, log_in, put, range, refused, with_token},
+    wait_for, wait_until,
+};
 
 #[tokio::test]
 async fn tokens_survive_restarts_and_elections() {
@@ -31,10 +35,7 @@ async fn tokens_survive_restarts_and_elections() {
     cluster.members[leader].kill();
     let other = (leader + 1) % 3;
     let mut clients = Clients::to(&cluster.members[other].endpoint()).await;
-    wait_until(Duration::from_secs(30), "the new leader accepts the token", async || {
-        clients.kv.put(with_token(&alice, put("a"))).await.is_ok()
-    })
-    .await;
+    wait_until("the new leader accepts the token", async || clients.kv.put(with_token(&alice, put("a"))).await.is_ok()).await;
     for member in &mut cluster.members {
         member.kill();
         member.start();
@@ -49,16 +50,23 @@ async fn tokens_survive_restarts_and_elections() {
 
 #[tokio::test]
 async fn tokens_end_when_idle_or_after_a_password_change() {
-    let cluster = cluster(1, &["--auth-token-ttl=1"], &[(Type::Readwrite, "a", "b")]).await;
+    let cluster = cluster(1, &[&format!("--auth-token-ttl={SHORT_TTL_SECS}")], &[(Type::Readwrite, "a", "b")]).await;
     let mut clients = cluster.clients().await;
     let (alice, bob) = (log_in(&mut clients, "alice").await, log_in(&mut clients, "bob").await);
-    // A token in use is renewed beyond its TTL.
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(4) {
-        clients.kv.put(with_token(&alice, put("a"))).await.unwrap();
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    assert_eq!(refused(clients.kv.put(with_token(&bob, put("a"))).await), BAD_TOKEN, "an idle token expires");
+    // A token in use is renewed beyond its TTL. Asking whether the other token has expired renews it,
+    // so each time it stays idle for twice as long.
+    let mut idle = Duration::from_secs(2 * SHORT_TTL_SECS as u64);
+    let refusal = wait_for("an idle token expires", async || {
+        let began = Instant::now();
+        while began.elapsed() < idle {
+            clients.kv.put(with_token(&alice, put("a"))).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        idle *= 2;
+        Some(refused(clients.kv.put(with_token(&bob, put("a"))).await)).filter(|text| text != DENIED)
+    })
+    .await;
+    assert_eq!(refusal, BAD_TOKEN);
     let root = log_in(&mut clients, "root").await;
     let change = AuthUserChangePasswordRequest { name: "alice".into(), password: "other".into(), ..Default::default() };
     clients.auth.user_change_password(with_token(&root, change)).await.unwrap();
@@ -74,23 +82,18 @@ async fn tokens_end_when_idle_or_after_a_password_change() {
 }
 
 #[tokio::test]
-async fn repeated_logins_are_fast() {
-    let cluster = cluster(1, &[], &[]).await;
-    let mut clients = cluster.clients().await;
+async fn repeated_logins_do_not_hash_the_password() {
+    const LOGINS: u64 = 100;
+    let cluster = cluster(1, &["--bcrypt-cost=10"], &[]).await;
+    let (member, mut clients) = (&cluster.members[0], cluster.clients().await);
     log_in(&mut clients, "alice").await;
-    let (began, count) = (Instant::now(), 2000);
-    let mut logins = JoinSet::new();
-    for _ in 0..50 {
-        let mut clients = clients.clone();
-        logins.spawn(async move {
-            for _ in 0..count / 50 {
-                log_in(&mut clients, "alice").await;
-            }
-        });
-    }
-    logins.join_all().await;
-    // Far slower than a release build, but far faster than one bcrypt hash per login.
-    assert!(began.elapsed() < Duration::from_secs(10), "{count} logins in {:?}", began.elapsed());
+    let began = member.cpu_ticks();
+    refused(clients.auth.authenticate(AuthenticateRequest { name: "bob".into(), password: "wrong".into() }).await);
+    let hashed = member.cpu_ticks();
+    let logins = (0..LOGINS).map(async |_| log_in(&mut clients.clone(), "alice").await);
+    join_all(logins).await;
+    let (one_hash, all_logins) = (hashed - began, member.cpu_ticks() - hashed);
+    assert!(all_logins < LOGINS / 3 * one_hash, "{all_logins} ticks for the logins, {one_hash} for one hash");
 }
 
 #[tokio::test]
@@ -98,7 +101,7 @@ async fn password_guessing_is_limited_per_user() {
     let cluster = cluster(1, &[], &[]).await;
     let mut clients = cluster.clients().await;
     log_in(&mut clients, "alice").await;
-    let mut guesses = JoinSet::new();
+    let (mut guesses, began) = (JoinSet::new(), Instant::now());
     for number in 0..40 {
         let mut clients = clients.clone();
         guesses.spawn(async move {
@@ -110,7 +113,7 @@ async fn password_guessing_is_limited_per_user() {
     let checked = answers.iter().filter(|text| text.contains("invalid user ID or password")).count();
     // The limit is ten and one per second. Guesses that are hashed at the same time may exceed it.
     let threads = std::thread::available_parallelism().unwrap().get() / 2;
-    assert!(checked <= 15 + threads, "{checked} guesses were checked: {answers:?}");
+    assert!(checked <= 15 + threads + began.elapsed().as_secs() as usize, "{checked} guesses were checked: {answers:?}");
     assert!(answers.iter().any(|text| text == "etcdserver: too many requests"));
     log_in(&mut clients, "bob").await;
     log_in(&mut clients, "alice").await;
@@ -195,10 +198,10 @@ async fn leases_expire_on_a_verify_only_member() {
     let mut clients = cluster.clients().await;
     let request = AuthenticateRequest { name: "root".into(), password: PASSWORD.into() };
     assert_eq!(refused(clients.auth.authenticate(request).await), "auth: token signing attempted with verify-only key");
-    clients.lease.lease_grant(with_token(&root, LeaseGrantRequest { id: 7, ttl: 1 })).await.unwrap();
+    clients.lease.lease_grant(with_token(&root, LeaseGrantRequest { id: 7, ttl: SHORT_TTL_SECS })).await.unwrap();
     let leased = quorate_proto::etcdserverpb::PutRequest { lease: 7, ..put("k") };
     clients.kv.put(with_token(&root, leased)).await.unwrap();
-    wait_until(Duration::from_secs(20), "the lease expires and its key is deleted", async || {
+    wait_until("the lease expires and its key is deleted", async || {
         clients.kv.range(with_token(&root, range("k", ""))).await.unwrap().into_inner().count == 0
     })
     .await;
@@ -217,7 +220,7 @@ async fn audit_log_names_user_and_change() {
     clients.kv.range(with_token(&alice, range("a", ""))).await.unwrap();
     let delete = DeleteRangeRequest { key: "a".into(), range_end: "b".into(), ..Default::default() };
     clients.kv.delete_range(with_token(&alice, delete)).await.unwrap();
-    let lines = wait_for(Duration::from_secs(10), "the audit log has all entries", async || {
+    let lines = wait_for("the audit log has all entries", async || {
         let text = std::fs::read_to_string(&path).unwrap();
         let lines: Vec<serde_json::Value> = text.lines().flat_map(serde_json::from_str).collect();
         (lines.len() >= 12).then_some(lines)

@@ -6,7 +6,7 @@
 //! The lock and election services are clients of the other services. So they return the same error
 //! texts, but, as in etcd, always with the code `Unknown`.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
@@ -33,8 +33,11 @@ use tonic::{
     transport::Channel,
 };
 
-use super::{BAD_TOKEN, DENIED, NO_USER, PASSWORD, cluster, grant, log_in, put, range, with_token};
-use crate::common::{Clients, ServerCommand, connect};
+use crate::common::{
+    Clients, DEADLINE, ServerCommand,
+    auth::{BAD_TOKEN, DENIED, NO_USER, PASSWORD, cluster, grant, log_in, put, range, with_token},
+    connect,
+};
 
 const OBSERVE_CLOSED: &str = "EOF";
 
@@ -223,8 +226,7 @@ fn coordination_calls() -> Vec<Call> {
     ]
 }
 
-/// Locks and elections that attach the caller's key to another user's lease. Older versions of etcd
-/// allow them (PR 21688).
+/// Locks and elections that attach the caller's key to another user's lease.
 fn calls_with_leases_of_other_users() -> [Call; 2] {
     [
         call("/v3lockpb.Lock/Lock", Access::Root, lock("a/other", 8)),
@@ -277,7 +279,7 @@ async fn check_as_every_caller(all: &[Call]) {
                 && path.ends_with("/Observe")
                 && matches!(answer, Ok(None))
             {
-                // Older versions of etcd send no response.
+                // Another server may end the stream without an error.
                 continue;
             }
             assert_eq!(actual, expected, "{path} as {caller:?}, which needs {access:?}: {answer:?}");
@@ -376,7 +378,7 @@ async fn first_answer(channel: &Channel, token: &str, path: &'static str, reques
             .into_inner();
         answers.message().await
     };
-    tokio::time::timeout(Duration::from_secs(20), answer).await.unwrap_or_else(|_| panic!("no response from {path}"))
+    tokio::time::timeout(DEADLINE, answer).await.unwrap_or_else(|_| panic!("no response from {path}"))
 }
 
 /// A codec that passes messages as bytes.

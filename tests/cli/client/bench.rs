@@ -7,8 +7,11 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tokio::process::Command;
 
-use super::{Running, WITHIN, etcdctl, output, quorate, stdout};
-use crate::common::{Cluster, header_revision, range_all, wait_until};
+use crate::common::{
+    Cluster,
+    command::{Running, etcdctl, output, quorate, stdout},
+    header_revision, range_all, wait_until,
+};
 
 /// Runs a command. Returns exit code, standard output and standard error.
 pub async fn run(command: &mut Command) -> (i32, String, String) {
@@ -20,7 +23,7 @@ pub async fn run(command: &mut Command) -> (i32, String, String) {
 pub async fn wait_for_writes(cluster: &Cluster) {
     let mut clients = cluster.clients().await;
     let before = header_revision(&clients.status().await.unwrap().header);
-    wait_until(WITHIN, "the load writes", async || header_revision(&clients.status().await.unwrap().header) > before + 20).await;
+    wait_until("the load writes", async || header_revision(&clients.status().await.unwrap().header) > before + 20).await;
 }
 
 fn bench(cluster: &Cluster, words: &str) -> Command {
@@ -82,7 +85,7 @@ async fn user_logs_in_again_when_the_token_is_refused() {
     assert_eq!(json(&mut bench(&cluster, "watch-latency --streams=1 --total=2 --user=root:pw")).await["requests"], 20);
 
     let load = Running::start(&mut bench(&cluster, "put --duration=1h --rate=100 --user=root:pw -ojson"));
-    let wait_for_put = async || wait_until(WITHIN, "the load writes", async || admin(&["del", "00000000"]).await == "1\n").await;
+    let wait_for_put = async || wait_until("the load writes", async || admin(&["del", "00000000"]).await == "1\n").await;
     wait_for_put().await;
     // Setting a password invalidates the tokens of the user.
     let mut passwd =

@@ -6,8 +6,12 @@ use quorate_proto::etcdserverpb::RangeRequest;
 use regex::{Captures, Regex};
 use tokio::process::Command;
 
-use super::{Running, WITHIN, bench::run, stdout};
-use crate::common::{Cluster, range_all, wait_until};
+use super::bench::run;
+use crate::common::{
+    Cluster,
+    command::{Running, stdout},
+    range_all, wait_until,
+};
 
 fn benchmark(cluster: &Cluster, words: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
@@ -81,7 +85,7 @@ async fn put_writes_binary_keys_reports_to_perfdash_and_compacts() {
 
     let _load = Running::start(&mut benchmark(&cluster, "put --rate 10 --compact-interval 10ms --compact-index-delta 5"));
     let old = RangeRequest { key: "a".into(), revision: 50, ..RangeRequest::default() };
-    wait_until(WITHIN, "the history is compacted", async || clients.kv.range(old.clone()).await.is_err()).await;
+    wait_until("the history is compacted", async || clients.kv.range(old.clone()).await.is_err()).await;
 }
 
 #[tokio::test]

@@ -2,12 +2,12 @@
 
 use rustix::process::Signal;
 
-use super::{
-    Running,
-    bench::{run, wait_for_writes},
-    etcdctl, quorate, stdout,
+use super::bench::{run, wait_for_writes};
+use crate::common::{
+    Cluster,
+    command::{Running, etcdctl, quorate, stdout},
+    put, range_all,
 };
-use crate::common::{Cluster, put, range_all};
 
 #[tokio::test]
 async fn used_prefix_and_unknown_load_are_refused() {

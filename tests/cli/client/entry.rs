@@ -4,8 +4,10 @@ use std::{os::unix::fs::symlink, process::Stdio};
 
 use tokio::process::Command;
 
-use super::{etcdctl, output, quorate, stdout};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster,
+    command::{etcdctl, output, quorate, stdout},
+};
 
 const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 

@@ -2,10 +2,10 @@
 
 use std::{net::TcpListener, time::Instant};
 
-use super::{Running, WITHIN, etcdctl, output, quorate, stdout};
-use crate::{
-    auth,
-    common::{Cluster, free_ports, wait_until},
+use crate::common::{
+    Cluster, auth,
+    command::{Running, etcdctl, output, quorate, stdout},
+    free_ports, wait_until,
 };
 
 #[tokio::test]
@@ -21,12 +21,12 @@ async fn dead_endpoint_is_skipped() {
 /// endpoint.
 #[tokio::test]
 async fn write_skips_an_unresponsive_endpoint() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
     cluster.members[follower].pause();
     let endpoints = [follower, leader].map(|at| cluster.members[at].endpoint());
-    let args = ["put", "k", "v", "--dial-timeout=500ms"];
+    let args = ["put", "k", "v"];
     assert_eq!(stdout(&mut etcdctl(&endpoints, &args)).await, "OK\n");
 }
 
@@ -35,7 +35,7 @@ async fn write_skips_silent_endpoints_and_members_without_a_leader() {
     let (mut broken, healthy) = tokio::join!(Cluster::start(2, &[]), Cluster::single());
     broken.members[1].kill();
     let mut clients = broken.clients().await;
-    wait_until(WITHIN, "the leader is lost", async || clients.status().await.unwrap().leader == 0).await;
+    wait_until("the leader is lost", async || clients.status().await.unwrap().leader == 0).await;
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoints = [silent.local_addr().unwrap().to_string(), broken.members[0].endpoint(), healthy.members[0].endpoint()];
     assert_eq!(stdout(&mut etcdctl(&endpoints, &["put", "k", "v", "--dial-timeout=1h"])).await, "OK\n");
@@ -57,13 +57,13 @@ async fn timeout_reports_the_last_connection_error() {
 
 #[tokio::test]
 async fn health_is_reported_for_each_endpoint() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     // A follower is killed. An election could take longer than the timeout.
     let leader = cluster.leader().await;
     cluster.members.swap(0, leader);
     let endpoints = cluster.endpoints();
     cluster.members[2].kill();
-    let output = output(&mut etcdctl(&endpoints, &["endpoint", "health", "--command-timeout=2s", "-w", "json"])).await;
+    let output = output(&mut etcdctl(&endpoints, &["endpoint", "health", "--command-timeout=5s", "-w", "json"])).await;
     assert_eq!(output.status.code(), Some(1));
     let list: serde_json::Value = serde_json::from_slice(&output.stdout).expect("the output is JSON");
     let list = list.as_array().expect("a list").iter();
@@ -76,16 +76,17 @@ async fn health_is_reported_for_each_endpoint() {
 /// Regression: a command continued in the other cluster, and mixed their keys.
 #[tokio::test]
 async fn endpoints_of_two_clusters_are_not_mixed() {
-    check_not_mixed(tokio::join!(Cluster::single(), Cluster::single()).into(), "--debug=false").await;
     let secured = || Box::pin(auth::cluster(1, &[], &[]));
-    check_not_mixed(tokio::join!(secured(), secured()).into(), &format!("--user=root:{}", auth::PASSWORD)).await;
+    let user = format!("--user=root:{}", auth::PASSWORD);
+    let (plain, secured) = (tokio::join!(Cluster::single(), Cluster::single()), tokio::join!(secured(), secured()));
+    tokio::join!(check_not_mixed(plain.into(), "--debug=false"), check_not_mixed(secured.into(), &user));
 }
 
 async fn check_not_mixed(mut clusters: [Cluster; 2], flag: &str) {
     let endpoints = clusters.each_ref().map(|cluster| cluster.members[0].endpoint());
     let status = output(&mut quorate(&endpoints, &["status", flag])).await;
     assert!(String::from_utf8_lossy(&status.stderr).contains("another cluster"), "{status:?}");
-    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", flag, "--command-timeout=2s"]));
+    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", flag, "--command-timeout=5s"]));
     shell.write_line("member list").await;
     let used = usize::from(shell.lines(1).await[0].contains(&endpoints[1]));
     clusters[used].members[0].kill();

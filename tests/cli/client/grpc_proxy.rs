@@ -11,16 +11,16 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::{
-    Running, WITHIN, etcdctl,
-    proxy::{Proxy, command, refusal},
-    put_with_retries, stdout,
-};
-use crate::{
+use crate::common::{
+    Clients, Cluster, DEADLINE,
     auth::{self, with_token},
-    common::{Clients, Cluster, header_revision, put, range_all, wait_until},
-    monitoring::get,
+    command::{Running, etcdctl, put_with_retries, stdout},
+    header_revision,
+    http::get,
+    proxy::{Proxy, command, refusal},
+    put, range_all,
     tls::{Kit, Leaf},
+    wait_until,
 };
 
 async fn start(endpoints: &[String], flags: &[&str]) -> Proxy {
@@ -36,7 +36,7 @@ async fn cached(clients: &mut Clients, token: &str) -> Result<String, Status> {
 /// Waits until the member behind the proxy has this number of watches.
 async fn wait_for_watches(proxy: &Proxy, count: usize) {
     let line = format!("\netcd_debugging_mvcc_watcher_total {count}\n");
-    wait_until(WITHIN, &line, async || get(&proxy.address, "/metrics").await.1.as_str().unwrap().contains(&line)).await;
+    wait_until(&line, async || get(&proxy.address, "/metrics").await.1.as_str().unwrap().contains(&line)).await;
 }
 
 /// A watch of the key `k`, on a separate connection.
@@ -61,7 +61,7 @@ impl Watch {
     }
 
     async fn next(&mut self) -> WatchResponse {
-        timeout(WITHIN, self.responses.message()).await.unwrap().unwrap().unwrap()
+        timeout(DEADLINE, self.responses.message()).await.unwrap().unwrap().unwrap()
     }
 
     async fn expect_revisions(&mut self, first: i64, last: i64) {
@@ -148,7 +148,7 @@ async fn stalled_client_delays_no_other_and_misses_nothing() {
 
 #[tokio::test]
 async fn watch_continues_on_a_member_that_the_proxy_has_learned() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let follower = (cluster.leader().await + 1) % 3;
     let proxy = start(&[cluster.members[follower].endpoint()], &["--endpoints-auto-sync-interval=50ms"]).await;
     proxy.wait_for_log("added an endpoint").await;
@@ -160,7 +160,7 @@ async fn watch_continues_on_a_member_that_the_proxy_has_learned() {
 
 #[tokio::test]
 async fn watch_leaves_a_failed_member_whose_connection_stays_open() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
     let flags = ["--endpoints-auto-sync-interval=50ms", "--dial-keepalive-timeout=1h"];
@@ -183,7 +183,7 @@ async fn watches_at_the_stream_limit_block_no_writes() {
         assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
     }
     let mut clients = proxy.clients().await;
-    let revision = timeout(WITHIN, put(&mut clients, "k", "v")).await.unwrap();
+    let revision = timeout(DEADLINE, put(&mut clients, "k", "v")).await.unwrap();
     watch.expect_revisions(revision, revision).await;
 }
 
@@ -216,9 +216,9 @@ async fn proxies_list_each_other_while_they_run() {
         let list = first.clients().await.cluster.member_list(MemberListRequest::default()).await.unwrap().into_inner();
         list.members.into_iter().flat_map(|member| member.client_ur_ls).collect::<Vec<_>>()
     };
-    wait_until(WITHIN, "both are listed", async || listed().await == ["a:1", "b:1"]).await;
+    wait_until("both are listed", async || listed().await == ["a:1", "b:1"]).await;
     drop(second);
-    wait_until(WITHIN, "one is listed", async || listed().await == ["a:1"]).await;
+    wait_until("one is listed", async || listed().await == ["a:1"]).await;
 }
 
 #[tokio::test]

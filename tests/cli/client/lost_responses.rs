@@ -11,7 +11,10 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{AlarmMember, AlarmResponse};
 use tokio::{io::AsyncWriteExt, net::TcpListener, sync::Notify, time::timeout};
 
-use super::{WITHIN, etcdctl, quorate};
+use crate::common::{
+    DEADLINE,
+    command::{etcdctl, quorate},
+};
 
 /// Commands that write, with their standard input and the method that they call.
 const COMMANDS: [(&str, &str, &str); 28] = [
@@ -61,7 +64,7 @@ async fn writes_are_not_sent_again_after_a_lost_response() {
         let mut command = if is_extension { quorate(&endpoint, &words) } else { etcdctl(&endpoint, &words) };
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
-        let output = timeout(WITHIN, child.wait_with_output()).await.expect("the command ends in time").unwrap();
+        let output = timeout(DEADLINE, child.wait_with_output()).await.expect("the command ends in time").unwrap();
         assert_eq!(std::mem::take(&mut *writes.lock()), [method], "{line}: {output:?}");
         assert!(!output.status.success(), "{line} succeeded without a response");
     }

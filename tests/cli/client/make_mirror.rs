@@ -6,10 +6,10 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Running, WITHIN, etcdctl, output, stdout};
-use crate::{
-    auth,
-    common::{Cluster, put, range_all, wait_for, wait_until},
+use crate::common::{
+    Cluster, DEADLINE, auth,
+    command::{Running, etcdctl, output, stdout},
+    put, range_all, wait_for, wait_until,
 };
 
 #[tokio::test]
@@ -23,8 +23,7 @@ async fn keys_and_changes_are_copied_across_a_restart_of_the_source() {
     let args = ["make-mirror", &destination.endpoints()[0], "--prefix=a/", "--dest-prefix=b/"];
     let _mirror = Running::start(&mut etcdctl(&source.endpoints(), &args));
     let mut copied = async |count| {
-        wait_for(WITHIN, "the keys arrive", async || Some(range_all(&mut to).await.unwrap().kvs).filter(|all| all.len() == count))
-            .await
+        wait_for("the keys arrive", async || Some(range_all(&mut to).await.unwrap().kvs).filter(|all| all.len() == count)).await
     };
     copied(1100).await;
     source.members[0].kill();
@@ -59,15 +58,15 @@ async fn failures_end_the_mirror_with_their_reason() {
 async fn mirror_waits_for_its_destination() {
     let (source, mut destination) = tokio::join!(Cluster::single(), Cluster::single());
     put(&mut source.clients().await, "k", "v").await;
-    let args = ["make-mirror", &destination.endpoints()[0], "--command-timeout=2s"];
+    let args = ["make-mirror", &destination.endpoints()[0], "--command-timeout=5s"];
     let mut mirror = Running::start(&mut etcdctl(&source.endpoints(), &args));
     let has_keys = async |cluster: &Cluster, count| range_all(&mut cluster.clients().await).await.unwrap().count == count;
-    wait_until(WITHIN, "the first key arrives", async || has_keys(&destination, 1).await).await;
-    destination.members[0].terminate(WITHIN).await;
+    wait_until("the first key arrives", async || has_keys(&destination, 1).await).await;
+    destination.members[0].terminate().await;
     put(&mut source.clients().await, "next", "v").await;
     let mut errors = BufReader::new(mirror.child.stderr.take().unwrap()).lines();
-    let note = timeout(WITHIN, errors.next_line()).await.unwrap().unwrap().unwrap();
+    let note = timeout(DEADLINE, errors.next_line()).await.unwrap().unwrap().unwrap();
     assert!(note.starts_with("Waiting for the destination"), "{note}");
     destination.members[0].restart().await;
-    wait_until(WITHIN, "the next key arrives", async || has_keys(&destination, 2).await).await;
+    wait_until("the next key arrives", async || has_keys(&destination, 2).await).await;
 }

@@ -5,7 +5,6 @@ mod bench;
 mod benchmark;
 mod check;
 mod doctor;
-mod downgrade;
 mod entry;
 mod etcdutl;
 mod fail_over;
@@ -14,114 +13,8 @@ mod keep_alive;
 mod lock;
 mod lost_responses;
 mod make_mirror;
-mod proxy;
 mod ranges;
-mod real_etcdctl;
 mod status;
 mod tcp_gateway;
 mod users;
 mod watch;
-
-use std::{
-    process::{Output, Stdio},
-    time::Duration,
-};
-
-use rustix::process::{Pid, Signal, kill_process};
-use tokio::{
-    io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
-    process::{Child, ChildStdout, Command},
-    time::timeout,
-};
-
-use crate::common::wait_for;
-
-/// Longer than any timeout of these commands.
-const WITHIN: Duration = Duration::from_secs(20);
-
-/// Builds a `quorate etcdctl` command, without environment variables that configure it.
-fn etcdctl(endpoints: &[String], args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.arg("etcdctl").arg(format!("--endpoints={}", endpoints.join(","))).args(args);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD")) {
-        command.env_remove(name);
-    }
-    command.kill_on_drop(true);
-    command
-}
-
-/// Builds a `quorate` command with its own output and flags, not those of etcdctl.
-fn quorate(endpoints: &[String], args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(args).env("ETCDCTL_ENDPOINTS", endpoints.join(",")).kill_on_drop(true);
-    command
-}
-
-/// Runs a command until it exits.
-async fn output(command: &mut Command) -> Output {
-    let output = timeout(WITHIN, command.stdin(Stdio::null()).output()).await;
-    output.expect("the command ends in time").expect("the command can be run")
-}
-
-/// Runs a command that must succeed, and returns its output.
-async fn stdout(command: &mut Command) -> String {
-    let output = output(command).await;
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("the output is text")
-}
-
-/// A command that keeps running, with its output lines.
-struct Running {
-    child: Child,
-    lines: Lines<BufReader<ChildStdout>>,
-}
-
-impl Running {
-    fn start(command: &mut Command) -> Self {
-        let mut child =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
-        let lines = BufReader::new(child.stdout.take().expect("its output is a pipe")).lines();
-        Self { child, lines }
-    }
-
-    /// Reads the next `count` lines.
-    async fn lines(&mut self, count: usize) -> Vec<String> {
-        let mut lines = Vec::new();
-        while lines.len() < count {
-            let line = timeout(WITHIN, self.lines.next_line()).await;
-            let line = line.unwrap_or_else(|_| panic!("only {lines:?}")).expect("its output is text");
-            lines.push(line.unwrap_or_else(|| panic!("the output ended after {lines:?}")));
-        }
-        lines
-    }
-
-    /// Writes a line to standard input.
-    async fn write_line(&mut self, line: &str) {
-        let input = self.child.stdin.as_mut().expect("its input is a pipe");
-        input.write_all(format!("{line}\n").as_bytes()).await.expect("the command reads its input");
-    }
-
-    /// Sends a signal.
-    fn signal(&self, signal: Signal) {
-        let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        kill_process(id.expect("it still runs"), signal).expect("it can be signalled");
-    }
-
-    /// Waits until the command exits. Returns its remaining lines and its exit code.
-    async fn finish(mut self) -> (Vec<String>, Option<i32>) {
-        let mut rest = Vec::new();
-        while let Some(line) = timeout(WITHIN, self.lines.next_line()).await.expect("it ends").expect("its output is text") {
-            rest.push(line);
-        }
-        let status = timeout(WITHIN, self.child.wait()).await.expect("it ends").expect("it can be waited for");
-        (rest, status.code())
-    }
-}
-
-/// Puts a key, and retries until a leader accepts it.
-async fn put_with_retries(endpoints: &[String], key: &str, value: &str) {
-    wait_for(Duration::from_secs(60), "a put succeeds", async || {
-        output(&mut etcdctl(endpoints, &["put", key, value])).await.status.success().then_some(())
-    })
-    .await;
-}

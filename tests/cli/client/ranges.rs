@@ -2,8 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::{etcdctl, output, stdout};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster,
+    command::{etcdctl, output, stdout},
+};
 
 #[tokio::test]
 async fn streamed_get_prints_the_same_output() {

@@ -4,12 +4,14 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{Running, WITHIN, output, quorate, stdout};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster, DEADLINE,
+    command::{Running, output, quorate, stdout},
+};
 
 #[tokio::test]
 async fn page_follows_the_cluster_after_its_endpoint_is_lost() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.leader().await;
     let rows: Vec<Value> =
         serde_json::from_str(&stdout(&mut quorate(&cluster.endpoints(), &["status", "-w", "json"])).await).unwrap();
@@ -19,7 +21,7 @@ async fn page_follows_the_cluster_after_its_endpoint_is_lost() {
     let mut page =
         Running::start(&mut quorate(&[follower.endpoint()], &["status", "--watch", "--interval=100ms", "--command-timeout=10s"]));
     let mut wait_for_line =
-        async |start| timeout(WITHIN, async { while !page.lines(1).await[0].starts_with(start) {} }).await.expect(start);
+        async |start| timeout(DEADLINE, async { while !page.lines(1).await[0].starts_with(start) {} }).await.expect(start);
     wait_for_line("Healthy: voters 3, quorum 2, healthy 3; revision 1").await;
     follower.kill();
     wait_for_line("Degraded: voters 3, quorum 2, healthy 2; revision 1, 0 writes/s").await;

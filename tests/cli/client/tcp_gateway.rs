@@ -5,9 +5,11 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-use super::proxy::{Proxy, command, refusal};
 use crate::{
-    common::free_ports,
+    common::{
+        free_ports,
+        proxy::{Proxy, command, refusal},
+    },
     joining::name_server::{NameServer, local_srv},
 };
 

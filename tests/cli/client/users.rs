@@ -5,8 +5,10 @@ use std::process::Stdio;
 
 use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 
-use super::{WITHIN, etcdctl, stdout};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster, DEADLINE,
+    command::{etcdctl, stdout},
+};
 
 /// Runs a command with `input`. Returns exit code, standard output and standard error.
 async fn run_with_input(command: &mut Command, input: &str) -> (Option<i32>, String, String) {
@@ -16,7 +18,7 @@ async fn run_with_input(command: &mut Command, input: &str) -> (Option<i32>, Str
     // The command may exit before it has read all input.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
-    let output = timeout(WITHIN, child.wait_with_output()).await.expect("it ends in time").expect("it can be waited for");
+    let output = timeout(DEADLINE, child.wait_with_output()).await.expect("it ends in time").expect("it can be waited for");
     let text = |bytes| String::from_utf8(bytes).expect("the output is text");
     (output.status.code(), text(output.stdout), text(output.stderr))
 }

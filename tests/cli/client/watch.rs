@@ -5,8 +5,11 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Running, WITHIN, etcdctl, output, put_with_retries, stdout};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster, DEADLINE,
+    command::{Running, etcdctl, output, put_with_retries, stdout},
+    http::enable_users,
+};
 
 #[tokio::test]
 async fn watch_resumes_after_a_restart() {
@@ -121,7 +124,7 @@ async fn watch_waits_for_a_server() {
     let mut watch = Running::start(&mut etcdctl(&endpoints, &["watch", "k", "--rev=1", "--dial-timeout=200ms"]));
     let mut stderr = BufReader::new(watch.child.stderr.take().expect("standard error is a pipe")).lines();
     let line =
-        timeout(WITHIN, stderr.next_line()).await.expect("the command prints a line").expect("it is text").expect("a line");
+        timeout(DEADLINE, stderr.next_line()).await.expect("the command prints a line").expect("it is text").expect("a line");
     assert!(line.starts_with("Waiting for a connection: "), "{line}");
     cluster.members[0].restart().await;
     put_with_retries(&endpoints, "k", "v").await;
@@ -141,7 +144,7 @@ async fn command_of_a_watch_does_not_read_standard_input() {
 #[tokio::test]
 async fn wrong_password_ends_a_watch_with_exit_code_2() {
     let cluster = Cluster::single().await;
-    crate::gateway::enable_users(&cluster.endpoints()[0]).await;
+    enable_users(&cluster.endpoints()[0]).await;
     let watch = Running::start(&mut etcdctl(&cluster.endpoints(), &["watch", "k", "--user=root:wrong"]));
     assert_eq!(watch.finish().await, (Vec::new(), Some(2)));
 }

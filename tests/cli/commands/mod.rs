@@ -1,21 +1,14 @@
-//! The commands as a user sees them: their output, help and completion, and the shell.
+//! The commands as a user sees them: their output, help and completion.
 //!
 //! Each file in `transcripts/` is run against a new server. A line after `$ ` is a command for bash.
 //! Below it are its standard output, its standard error after `! `, and an exit code other than 0
 //! after `? `. With `QUORATE_TEST_RECORD=1` the files are rewritten; review the difference.
 
 mod interrupts;
-mod shell;
-mod terminal;
 
-use std::{env, fs, path::Path, process::Stdio, time::Duration};
+use std::{env, fs, path::Path};
 
-use tokio::{process::Command, time::timeout};
-
-use crate::common::Cluster;
-
-/// Limit of each wait. Only a failing test reaches it.
-const WITHIN: Duration = Duration::from_secs(90);
+use crate::common::{Cluster, shell::run};
 
 macro_rules! transcripts {
     ($($name:ident),*) => {$(
@@ -63,28 +56,6 @@ transcripts!(
     wait,
     watch
 );
-
-/// Builds a bash command in the cluster's directory, in which `quorate` uses the cluster.
-fn bash(cluster: &Cluster, line: &str) -> Command {
-    let programs = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
-    let mut command = Command::new("bash");
-    command.args(["--norc", "-o", "pipefail", "-c", line]).current_dir(cluster.dir()).stdin(Stdio::null()).kill_on_drop(true);
-    command.env_clear().env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap()));
-    command.env("HOME", cluster.dir()).env("TMPDIR", cluster.dir()).env("SOURCE", env!("CARGO_MANIFEST_DIR"));
-    command.env("ETCDCTL_ENDPOINTS", &cluster.endpoints()[0]).env("ETCDCTL_COMMAND_TIMEOUT", "60s");
-    command
-}
-
-/// Runs a line, and returns its results in the form of a transcript.
-async fn run(cluster: &Cluster, line: &str) -> String {
-    let output = timeout(WITHIN, bash(cluster, line).output()).await.expect(line).unwrap();
-    let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
-    text.extend(String::from_utf8_lossy(&output.stderr).lines().map(|line| format!("! {line}\n")));
-    if !output.status.success() {
-        text += &format!("? {}\n", output.status.code().expect(line));
-    }
-    text
-}
 
 async fn replay(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/commands/transcripts/{name}.txt"));

@@ -1,11 +1,13 @@
 //! A cluster of server processes in one temporary directory.
 
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
+use quorate_proto::etcdserverpb::MoveLeaderRequest;
 use tempfile::TempDir;
 
 use super::{
     connect::Clients,
+    environment::{cluster_dir, raise_file_limit},
     member::{Member, Ports, ServerCommand},
     ports::free_ports,
     wait::wait_for,
@@ -14,6 +16,9 @@ use super::{
 /// Another process can take a port between the probe and the server's bind. More failures than this
 /// have another cause.
 const START_ATTEMPTS: usize = 5;
+/// An election timeout that no busy machine reaches. It also raises the timeout of requests to 45
+/// seconds, and the minimum TTL of leases to 30 seconds.
+pub const LONG_ELECTION_TIMEOUT: &str = "--election-timeout=20000";
 
 /// A cluster. Dropping it kills the processes and removes the directory.
 pub struct Cluster {
@@ -30,6 +35,35 @@ impl Cluster {
     /// Starts `size` members with additional `flags` and waits until all are ready.
     pub async fn start(size: usize, flags: &[&str]) -> Self {
         Self::start_with(&ServerCommand::under_test(), size, flags).await
+    }
+
+    /// Like [`Cluster::start`], for tests that rely on the leader to stay. The second member leads.
+    ///
+    /// All members get [`LONG_ELECTION_TIMEOUT`]. To save the wait for the first election, the first
+    /// member wins it with the usual timeout, hands over and restarts.
+    pub async fn stable(size: usize, flags: &[&str]) -> Self {
+        let flags = [&[LONG_ELECTION_TIMEOUT, "--initial-election-tick-advance=false"], flags].concat();
+        let mut cluster = Self::prepare(&ServerCommand::under_test(), size, &flags);
+        cluster.members[0].add_flags(&["--election-timeout=1000", "--initial-election-tick-advance=true"]);
+        cluster.members.iter_mut().for_each(Member::start);
+        cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        cluster.move_leader(1).await;
+        cluster.members[0].kill();
+        cluster.members[0].add_flags(&flags);
+        cluster.members[0].restart().await;
+        cluster
+    }
+
+    /// Makes the member with this index the leader.
+    pub async fn move_leader(&self, target: usize) {
+        let status = Clients::to(&self.members[target].endpoint()).await.status().await.unwrap();
+        let request = MoveLeaderRequest { target_id: status.header.unwrap().member_id };
+        // An election can come between the two steps, and Raft gives up a transfer that is slow.
+        wait_for("the leadership moves", async || {
+            let mut leader = Clients::to(&self.members[self.leader().await].endpoint()).await;
+            leader.maintenance.move_leader(request).await.ok()
+        })
+        .await;
     }
 
     /// Like [`Cluster::start`], with the given server program.
@@ -56,7 +90,8 @@ impl Cluster {
 
     /// Like [`Cluster::prepare`], but members reach each other through proxies on `proxy_ports`.
     pub fn prepare_with_proxies(command: &ServerCommand, size: usize, flags: &[&str], proxy_ports: Option<&[u16]>) -> Self {
-        let dir = tempfile::Builder::new().prefix("quorate-test-").tempdir().expect("a temporary directory can be made");
+        raise_file_limit();
+        let dir = cluster_dir();
         let ports = free_ports(2 * size);
         let name = |i: usize| format!("m{}", i + 1);
         let advertised_port = |i: usize| proxy_ports.map_or(ports[2 * i + 1], |proxy_ports| proxy_ports[i]);
@@ -74,7 +109,8 @@ impl Cluster {
 
     /// Creates `count` members that belong to no cluster yet. Each still needs [`Member::set_initial_cluster`].
     pub fn unjoined(command: &ServerCommand, count: usize, flags: &[&str]) -> Self {
-        let dir = tempfile::Builder::new().prefix("quorate-test-").tempdir().expect("a temporary directory can be made");
+        raise_file_limit();
+        let dir = cluster_dir();
         let ports = free_ports(2 * count);
         let more: Vec<String> = flags.iter().map(|&flag| flag.to_owned()).collect();
         let members = (0..count).map(|i| {
@@ -128,7 +164,7 @@ impl Cluster {
 
     /// Returns the index of the leader once all running members name the same one.
     pub async fn leader(&self) -> usize {
-        wait_for(Duration::from_secs(30), "the running members agree on a leader", async || {
+        wait_for("the running members agree on a leader", async || {
             let mut ids = vec![None; self.members.len()];
             let mut named = Vec::new();
             for (i, member) in self.members.iter().enumerate().filter(|(_, member)| member.is_running()) {

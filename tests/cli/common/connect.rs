@@ -1,7 +1,5 @@
 //! gRPC clients for one member, and the most common requests.
 
-use std::time::Duration;
-
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, PutRequest, RangeRequest, RangeResponse, ResponseHeader, StatusRequest, StatusResponse,
     auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
@@ -12,11 +10,10 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use super::wait::wait_for;
+use super::{retry, wait::wait_for};
 
 /// Larger than any response in the tests.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 /// Clients for all services of one member, over one connection.
 #[derive(Clone)]
@@ -31,14 +28,14 @@ pub struct Clients {
     pub channel: Channel,
 }
 
-/// Connects to `127.0.0.1:PORT`. Retries until the member listens, and panics after 10 seconds.
+/// Connects to `127.0.0.1:PORT`. Retries until the member listens.
 pub async fn connect(endpoint: &str) -> Channel {
-    wait_for(CONNECT_WITHIN, &format!("a connection to {endpoint}"), async || dial(endpoint).await).await
+    wait_for(&format!("a connection to {endpoint}"), async || dial(endpoint).await).await
 }
 
 async fn dial(endpoint: &str) -> Option<Channel> {
     let target = Endpoint::from_shared(format!("http://{endpoint}")).expect("an address");
-    target.connect_timeout(Duration::from_secs(2)).connect().await.ok()
+    target.connect().await.ok()
 }
 
 impl Clients {
@@ -89,4 +86,11 @@ pub async fn put(clients: &mut Clients, key: impl Into<Vec<u8>>, value: impl Int
 pub async fn range_all(clients: &mut Clients) -> Result<RangeResponse, Status> {
     let everything = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     Ok(clients.kv.range(everything).await?.into_inner())
+}
+
+/// Waits until this member accepts a write of the key `served`.
+pub async fn wait_until_writable(endpoint: &str) {
+    let request = PutRequest { key: "served".into(), value: "by it".into(), ..Default::default() };
+    let put = async || Clients::try_to(endpoint).await?.kv.put(request.clone()).await.ok();
+    retry(&format!("{endpoint} accepts a write"), put).await;
 }

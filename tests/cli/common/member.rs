@@ -1,23 +1,20 @@
 //! One server process: started, paused, killed and restarted with the same flags.
 
 use std::{
-    env, fs,
-    fs::File,
+    env,
+    fs::{self, File},
     os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     thread,
-    time::Duration,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::wait::wait_for;
 
 /// The log line of a member that has published itself and serves requests.
 const READY: &str = "ready to serve client requests";
-/// Far above the time for a cold start of several members on a busy machine.
-const READY_WITHIN: Duration = Duration::from_secs(60);
 /// Number of log lines that a failing test prints.
 const LOG_LINES_SHOWN: usize = 60;
 
@@ -154,7 +151,7 @@ impl Member {
     /// Waits until the current process is ready. If it exited instead, the error is its log.
     pub async fn ready(&mut self) -> Result<(), String> {
         let what = format!("{} is ready", self.name);
-        wait_for(READY_WITHIN, &what, async || {
+        wait_for(&what, async || {
             if self.is_ready() {
                 return Some(Ok(()));
             }
@@ -197,15 +194,19 @@ impl Member {
     }
 
     /// Sends SIGTERM and waits for the end.
-    pub async fn terminate(&mut self, limit: Duration) -> ExitStatus {
+    pub async fn terminate(&mut self) -> ExitStatus {
         self.signal(Signal::TERM);
         let what = format!("{} exits after SIGTERM", self.name);
-        wait_for(limit, &what, async || self.exited()).await
+        wait_for(&what, async || self.exited()).await
     }
 
     /// Suspends the process until [`Member::resume`].
     pub fn pause(&mut self) {
         self.signal(Signal::STOP);
+        // Threads of the process keep running until one of them has taken the signal.
+        let pid = Pid::from_child(self.child.as_ref().expect("the member runs"));
+        waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)
+            .expect("a child can be waited for");
         self.paused = true;
     }
 
@@ -230,6 +231,14 @@ impl Member {
     /// The flags of the server process.
     pub fn flags(&self) -> &[String] {
         &self.flags
+    }
+
+    /// The processor time that the process has used, in clock ticks. Other processes do not affect it.
+    pub fn cpu_ticks(&self) -> u64 {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.pid())).expect("the process has a status");
+        let (_, after_name) = stat.rsplit_once(") ").expect("the name is in brackets");
+        // The fields `utime` and `stime`.
+        after_name.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum()
     }
 
     /// The log of all runs of this member.

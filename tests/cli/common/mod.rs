@@ -9,22 +9,44 @@
 //! | `member` | one server process: start, pause, kill, restart |
 //! | `connect` | gRPC clients for one member |
 //! | `ports` | free loopback ports |
-//! | `wait` | polling with a deadline |
+//! | `wait` | polling, and the deadline of all waits |
+//! | `environment` | variables, temporary directories and the limit of open files |
+//! | `command`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
+//! | `auth`, `tls`, `certificate_users` | members with users and certificates |
+//! | `http` | requests over HTTP/1.1 |
+//! | `storage`, `migration` | data for the tests of these subjects |
+//! | `faults` | fault injection, load and checkers |
+//!
+//! `tests/external` uses these helpers too.
 //!
 //! The program under test is the one that cargo built. `QUORATE_TEST_SERVER` replaces it with
 //! another command line that takes etcd's flags, so that the same tests can run against a reference
 //! server.
 
+pub mod auth;
+pub mod blocking;
+pub mod certificate_users;
 mod cluster;
+pub mod command;
 mod connect;
+pub mod doctor;
+mod environment;
+pub mod faults;
+pub mod http;
 mod member;
+pub mod migration;
 mod ports;
+pub mod proxy;
+pub mod shell;
+pub mod storage;
 mod store_watch;
+pub mod tls;
 mod wait;
 
-pub use cluster::Cluster;
-pub use connect::{Clients, connect, header_revision, put, range_all};
+pub use cluster::{Cluster, LONG_ELECTION_TIMEOUT};
+pub use connect::{Clients, connect, header_revision, put, range_all, wait_until_writable};
+pub use environment::env_number;
 pub use member::{Member, ServerCommand};
 pub use ports::free_ports;
 pub use store_watch::StoreWatch;
-pub use wait::{wait_for, wait_until};
+pub use wait::{DEADLINE, SHORT_TTL_SECS, retry, wait_for, wait_until};

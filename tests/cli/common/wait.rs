@@ -1,31 +1,37 @@
-//! Polls for a condition, with a deadline.
+//! Waits for conditions. No test may fail because the machine is slow or busy.
 
-use std::{
-    future::Future,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+/// The limit of every wait. It only ends a test that hangs.
+pub const DEADLINE: Duration = Duration::from_secs(120);
+/// The TTL of a lease that must outlast a few requests, and that the test then sees expire.
+pub const SHORT_TTL_SECS: i64 = 5;
 const POLL: Duration = Duration::from_millis(10);
+const FIRST_ATTEMPT: Duration = Duration::from_millis(500);
 
-/// Waits until `condition` holds. Panics with `what` after `limit`.
-pub async fn wait_until(limit: Duration, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    wait_for(limit, what, async || condition().await.then_some(())).await;
+/// Waits until `condition` holds. Panics with `what` after [`DEADLINE`].
+pub async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    wait_for(what, async || condition().await.then_some(())).await;
 }
 
-/// Waits until `attempt` returns a value. Panics with `what` after `limit`.
-pub async fn wait_for<T>(limit: Duration, what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let end = Instant::now() + limit;
+/// Waits until `attempt` returns a value. Panics with `what` after [`DEADLINE`].
+pub async fn wait_for<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    let end = Instant::now() + DEADLINE;
     loop {
-        // An attempt that hangs is cancelled at the deadline.
-        let left = end.saturating_duration_since(Instant::now()).max(POLL);
-        if let Some(Some(value)) = bounded(left, attempt()).await {
+        if let Ok(Some(value)) = timeout_at(end, attempt()).await {
             return value;
         }
-        assert!(Instant::now() < end, "not within {limit:?}: {what}");
-        tokio::time::sleep(POLL).await;
+        assert!(Instant::now() < end, "not within {DEADLINE:?}: {what}");
+        sleep(POLL).await;
     }
 }
 
-async fn bounded<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
-    tokio::time::timeout(limit, work).await.ok()
+/// Like [`wait_for`], for requests that can get lost, such as those to a leader that has failed.
+///
+/// An attempt without a response is given up, and the next one gets twice as much time.
+pub async fn retry<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    let mut limit = FIRST_ATTEMPT;
+    wait_for(what, async || timeout(limit, attempt()).await.inspect_err(|_| limit *= 2).ok()?).await
 }

@@ -22,7 +22,7 @@ use super::{
     draw::Draw,
     normal::{self, AssignedLeases},
 };
-use crate::common::Clients;
+use crate::common::{Clients, Member};
 
 /// A request with its normalized response.
 #[derive(Clone, Debug, Deserialize, PartialEq)]
@@ -43,6 +43,7 @@ pub fn read_recording(bytes: &[u8]) -> Vec<Step> {
 pub struct Driver {
     pub draw: Draw,
     pub clients: Clients,
+    pub endpoint: String,
     pub assigned_leases: AssignedLeases,
     /// The token for requests, if any.
     pub token: Option<String>,
@@ -59,10 +60,11 @@ const SHOWN_CHARS: usize = 1500;
 const SHOWN_DIFFERENCES: usize = 10;
 
 impl Driver {
-    pub fn new(seed: i64, clients: Clients, recorded: Option<Vec<Step>>) -> Self {
+    pub async fn new(seed: i64, member: &Member, recorded: Option<Vec<Step>>) -> Self {
+        let (clients, endpoint) = (Clients::to(&member.endpoint()).await, member.endpoint());
         let (assigned_leases, steps, differences) = (AssignedLeases::new(), Vec::new(), Vec::new());
         let (token, sorts_leases) = (None, false);
-        Self { draw: Draw::new(seed), clients, assigned_leases, token, sorts_leases, steps, recorded, differences }
+        Self { draw: Draw::new(seed), clients, endpoint, assigned_leases, token, sorts_leases, steps, recorded, differences }
     }
 
     /// Returns the recorded response to step `n`, if there is a recording.

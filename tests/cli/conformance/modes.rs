@@ -9,9 +9,9 @@ use super::{
     driver::Driver,
     watching::{MARKER_WATCH_ID, WatchStream},
 };
+use crate::common::{http::get, wait_until};
 
-/// Pause before and after a compaction. Watchers read the old events in this time, so that none is
-/// cancelled at random.
+/// Pause before and after a compaction, in which the metric of slow watchers becomes current.
 const AROUND_COMPACTION: Duration = Duration::from_millis(400);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,11 +97,22 @@ impl Driver {
     }
 
     pub async fn compact_step(&mut self, around: Duration) {
-        tokio::time::sleep(around).await;
+        if !around.is_zero() {
+            tokio::time::sleep(around).await;
+            self.wait_for_watchers().await;
+        }
         let revision = self.draw.revision();
         let physical = self.draw.percent(50);
         self.compact(CompactionRequest { revision, physical }).await;
         tokio::time::sleep(around).await;
+    }
+
+    /// Waits until all watchers have read their old events, so that none is cancelled at random.
+    async fn wait_for_watchers(&self) {
+        wait_until("no watcher is behind", async || {
+            get(&self.endpoint, "/metrics").await.1.as_str().unwrap().contains("\netcd_debugging_mvcc_slow_watcher_total 0\n")
+        })
+        .await;
     }
 
     async fn lease_mode(&mut self, steps: usize) {
@@ -168,6 +179,7 @@ impl Driver {
         }
         self.put(PutRequest { key: "marker".into(), value: "x".into(), ..Default::default() }).await;
         assert!(open.len() < MARKER_WATCH_ID as usize);
+        self.wait_for_watchers().await;
         // All streams are read at the same time, because each ends with a pause.
         let (revision, first) = (self.draw.revision, self.steps.len());
         let reading: Vec<_> = (open.into_iter().enumerate())

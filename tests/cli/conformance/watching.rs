@@ -12,7 +12,7 @@ use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::{driver::watchers_json, normal};
-use crate::common::Clients;
+use crate::common::{Clients, DEADLINE};
 
 /// The watch for the marker. Its event comes after all others.
 pub const MARKER_WATCH_ID: i64 = 77;
@@ -20,12 +20,8 @@ pub const MARKER_WATCH_ID: i64 = 77;
 const REQUESTS_MAX: usize = 16;
 /// More responses than any stream buffers.
 const ANSWERS_MAX: usize = 100_000;
-/// Enough time to create a watch.
-const CREATED_WITHIN: Duration = Duration::from_secs(10);
 /// After the marker, a stream is complete when it is silent for this time.
 const IDLE_TIME: Duration = Duration::from_millis(500);
-/// How long to wait for an expected response.
-const RESPONSE_WITHIN: Duration = Duration::from_secs(8);
 
 /// A stream with its watches.
 pub struct WatchStream {
@@ -66,7 +62,7 @@ impl WatchStream {
         let mut open = creates.len();
         while open > 0 {
             // A missing response is reported as a difference later.
-            let Ok(Some(answer)) = timeout(CREATED_WITHIN, stream.answers.recv()).await else { break };
+            let Ok(Some(answer)) = timeout(DEADLINE, stream.answers.recv()).await else { break };
             open -= usize::from(answer.created);
             stream.add_response(&answer);
         }
@@ -111,7 +107,7 @@ impl WatchStream {
         loop {
             let seen_marker = self.received_by_watch.get(&MARKER_WATCH_ID).is_some_and(|received| !received.events.is_empty());
             let complete = seen_marker && expected.is_none_or(|expected| *expected == self.answer());
-            match timeout(if complete { IDLE_TIME } else { RESPONSE_WITHIN }, self.answers.recv()).await {
+            match timeout(if complete { IDLE_TIME } else { DEADLINE }, self.answers.recv()).await {
                 Ok(Some(answer)) => self.add_response(&answer),
                 Ok(None) | Err(_) => break,
             }

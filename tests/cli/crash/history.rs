@@ -1,14 +1,10 @@
 //! Reads the history of the store through watches.
 
-use std::time::Duration;
-
 use quorate_proto::mvccpb::event::EventType;
 use tokio::time::timeout;
 use tonic::Status;
 
-use crate::common::{Clients, StoreWatch};
-
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+use crate::common::{Clients, DEADLINE, StoreWatch};
 
 /// A change of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +33,7 @@ pub async fn read_history(clients: &Clients, from: i64, revision: i64) -> Vec<Ch
     let mut watch = StoreWatch::from(clients, from).await.expect("a watch opens");
     let mut all: Vec<Change> = Vec::new();
     while all.last().is_none_or(|change| change.revision < revision) {
-        let next = timeout(SILENCE_MAX, next_changes(&mut watch)).await.expect("the watch sends the next changes");
+        let next = timeout(DEADLINE, next_changes(&mut watch)).await.expect("the watch sends the next changes");
         all.extend(next.expect("the watch stays open"));
     }
     all.retain(|change| change.revision <= revision);

@@ -24,7 +24,7 @@ use tokio::{
 use tonic::{Code, Status, transport::Endpoint};
 
 use super::history::{Change, next_changes};
-use crate::common::{Clients, StoreWatch, header_revision};
+use crate::common::{Clients, DEADLINE, StoreWatch, header_revision};
 
 const CALL_WITHIN: Duration = Duration::from_secs(3);
 const AFTER_FAILURE: Duration = Duration::from_millis(50);
@@ -84,6 +84,10 @@ struct Shared {
     watched: Vec<AtomicI64>,
     /// The last acknowledged compaction.
     compacted: AtomicI64,
+    /// The numbers of successful requests.
+    writes: AtomicI64,
+    reads: AtomicI64,
+    compactions: AtomicI64,
 }
 
 /// The results of all clients.
@@ -97,9 +101,9 @@ pub struct Observed {
 pub struct Workload {
     shared: Arc<Shared>,
     writers: Vec<JoinHandle<Ledger>>,
-    readers: Vec<JoinHandle<u64>>,
+    readers: Vec<JoinHandle<()>>,
     watchers: Vec<JoinHandle<Vec<Change>>>,
-    compactor: Option<JoinHandle<u64>>,
+    compactor: Option<JoinHandle<()>>,
 }
 
 impl Workload {
@@ -111,6 +115,9 @@ impl Workload {
             last_revision: AtomicI64::new(0),
             watched: (0..watchers).map(|_| AtomicI64::new(0)).collect(),
             compacted: AtomicI64::new(0),
+            writes: AtomicI64::new(0),
+            reads: AtomicI64::new(0),
+            compactions: AtomicI64::new(0),
         });
         let client = |number: usize| Client {
             shared: shared.clone(),
@@ -128,12 +135,18 @@ impl Workload {
         }
     }
 
+    /// Whether enough requests of each kind have succeeded for the checks to prove something.
+    pub fn has_done_enough(&self) -> bool {
+        let Shared { writes, reads, compactions, .. } = &*self.shared;
+        let is_compacted = self.compactor.is_none() || compactions.load(Ordering::SeqCst) > 1;
+        writes.load(Ordering::SeqCst) > 100 && reads.load(Ordering::SeqCst) > 20 && is_compacted
+    }
+
     /// Stops the clients. The store has reached at least `revision`.
     pub async fn finish(self, revision: i64) -> Observed {
         self.shared.stop.store(true, Ordering::SeqCst);
         if let Some(compactor) = self.compactor {
-            let count = compactor.await.expect("the compactor does not fail");
-            assert!(count > 1, "nothing was compacted");
+            compactor.await.expect("the compactor does not fail");
         }
         let mut all = Ledger::default();
         for writer in self.writers {
@@ -143,19 +156,17 @@ impl Workload {
                 all.acknowledge(revision, effects);
             }
         }
-        let mut reads = 0;
+
         for reader in self.readers {
-            reads += reader.await.expect("a reader does not fail");
+            reader.await.expect("a reader does not fail");
         }
-        assert!(reads > 0, "no read was answered");
+
         let last = all.acknowledged.keys().last().copied().unwrap_or(0).max(revision);
         self.shared.last_revision.store(last, Ordering::SeqCst);
         let mut watched_history: Option<Vec<Change>> = None;
         for watcher in self.watchers {
-            let seen = timeout(Duration::from_secs(60), watcher)
-                .await
-                .expect("a watcher receives the last revision")
-                .expect("a watcher does not fail");
+            let seen =
+                timeout(DEADLINE, watcher).await.expect("a watcher receives the last revision").expect("a watcher does not fail");
             let seen: Vec<Change> = seen.into_iter().filter(|change| change.revision <= last).collect();
             let first = watched_history.get_or_insert_with(|| seen.clone());
             assert_eq!(*first, seen, "two watchers received different histories");
@@ -182,7 +193,7 @@ impl Client {
         if self.clients.is_none() {
             let endpoint = &self.shared.endpoints[self.at % self.shared.endpoints.len()];
             let target = Endpoint::from_shared(format!("http://{endpoint}")).expect("an address");
-            let channel = target.connect_timeout(Duration::from_millis(500)).connect().await;
+            let channel = target.connect().await;
             self.clients = channel.ok().map(Clients::over);
         }
         if self.clients.is_none() {
@@ -225,6 +236,7 @@ async fn write(mut client: Client) -> Ledger {
         match answer {
             Ok(Some(revision)) => {
                 client.shared.acknowledged.fetch_max(revision, Ordering::SeqCst);
+                client.shared.writes.fetch_add(1, Ordering::SeqCst);
                 ledger.acknowledge(revision, effects);
             }
             Ok(None) => {} // nothing was written
@@ -291,9 +303,7 @@ async fn replace_counter(clients: &mut Clients, value: String) -> Outcome {
 }
 
 /// Reads linearizably. No response may be older than a write acknowledged before the read began.
-/// Returns the number of responses.
-async fn read(mut client: Client) -> u64 {
-    let mut answered = 0;
+async fn read(mut client: Client) {
     while !client.stopped() {
         sleep(BETWEEN_WRITES).await;
         let Some(mut clients) = client.connected().await else { continue };
@@ -303,18 +313,15 @@ async fn read(mut client: Client) -> u64 {
             Ok(answer) => {
                 let revision = header_revision(&answer.header);
                 assert!(revision >= before, "a read at revision {revision} after a write acknowledged at {before}");
-                answered += 1;
+                client.shared.reads.fetch_add(1, Ordering::SeqCst);
             }
             Err(_) => client.next_member().await,
         }
     }
-    answered
 }
 
-/// Compacts repeatedly, up to the revision that all watchers have reached. Returns the number of
-/// compactions.
-async fn compact(mut client: Client) -> u64 {
-    let mut count = 0;
+/// Compacts repeatedly, up to the revision that all watchers have reached.
+async fn compact(mut client: Client) {
     while !client.stopped() {
         sleep(Duration::from_millis(client.random.random_range(50..500))).await;
         let watched = client.shared.watched.iter().map(|watched| watched.load(Ordering::SeqCst)).min().unwrap_or(0);
@@ -326,14 +333,13 @@ async fn compact(mut client: Client) -> u64 {
         match bounded(clients.kv.compact(request)).await {
             Ok(_) => {
                 client.shared.compacted.store(watched, Ordering::SeqCst);
-                count += 1;
+                client.shared.compactions.fetch_add(1, Ordering::SeqCst);
             }
             // An earlier compaction was applied, but its response was lost.
             Err(status) if status.code() == Code::OutOfRange => client.shared.compacted.store(watched, Ordering::SeqCst),
             Err(_) => client.next_member().await,
         }
     }
-    count
 }
 
 /// Watches all keys from the first revision. After a failure it resumes at the next member.

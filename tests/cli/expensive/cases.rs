@@ -17,11 +17,13 @@ use quorate_proto::{
 };
 use tonic::{Code, Status};
 
-use super::CASE_WITHIN;
 use crate::{
-    auth::{self, NO_USER, with_token},
-    common::{Clients, wait_until},
-    monitoring::get as get_path,
+    common::{
+        Clients,
+        auth::{self, NO_USER, with_token},
+        http::get as get_path,
+        wait_until,
+    },
     robust::stalled_clients::{call, connection},
 };
 
@@ -370,7 +372,7 @@ async fn unread_watches(client: &mut LoadClient) {
     let _unread = join_all(calls).await;
     client.put_large().await;
     let is_closed = async || get_path(&client.endpoint, "/metrics").await.1.to_string().contains("connections_closed_total");
-    wait_until(CASE_WITHIN, "the connection is closed", is_closed).await;
+    wait_until("the connection is closed", is_closed).await;
 }
 
 /// For each put with a lease and each renewal, the server checks write permission for all keys of
@@ -380,15 +382,12 @@ async fn lease_of_many(client: &mut LoadClient) {
     let grant = LeaseGrantRequest { ttl: 600, id: LEASE };
     client.clients.lease.lease_grant(with_token(&client.token, grant)).await.unwrap();
     client.fill("leased/", LEASE).await;
-    let mut in_flight = FuturesUnordered::new();
-    for at in 0..1_000 {
+    // With more than 256 waiting writes, a slow server would count as overloaded and refuse them.
+    let puts = tokio_stream::iter(0..1_000).for_each_concurrent(200, async |at| {
         let request = PutRequest { lease: LEASE, ..put(format!("leased/{at:06}"), "again") };
-        let (mut kv, request) = (client.clients.kv.clone(), with_token(&client.token, request));
-        in_flight.push(async move { kv.put(request).await.map(drop) });
-    }
-    while let Some(answer) = in_flight.next().await {
-        answer.unwrap();
-    }
+        client.clients.kv.clone().put(with_token(&client.token, request)).await.unwrap();
+    });
+    puts.await;
     let with_keys = || with_token(&client.token, LeaseTimeToLiveRequest { id: LEASE, keys: true });
     let lists = (0..16)
         .map(async |_| client.clients.lease.clone().lease_time_to_live(with_keys()).await.unwrap().into_inner().keys.len());

@@ -9,7 +9,7 @@
 //!
 //! By default there are fewer keys and operations than the limits allow. `QUORATE_TEST_EXPENSIVE`
 //! enables the full numbers, for the cases whose name contains its value. The slowest response to
-//! the other client is printed; in a release build it should take less than a second.
+//! the other client is printed as a measurement; in a release build it should take less than a second.
 //!
 //! To add a case, write a function in [`cases`] and add it to the table there.
 
@@ -25,13 +25,12 @@ use self::{
     cases::{CASES, LoadClient, give_permissions},
     other_client::OtherClient,
 };
-use crate::{auth, common::Member};
+use crate::common::{DEADLINE, Member, auth};
 
 const MEMORY_BYTES_MAX: u64 = 1 << 30;
 /// Allowed growth of the data file in addition to half of its size, for the data that a case
 /// writes.
 const FILE_BYTES: u64 = 256 << 20;
-const CASE_WITHIN: Duration = Duration::from_secs(180);
 
 /// Peak resource usage of a member.
 #[derive(Default)]
@@ -61,7 +60,9 @@ impl Usage {
 async fn expensive_requests_do_not_block_other_clients() {
     let only = env::var("QUORATE_TEST_EXPENSIVE").ok();
     let (keys, ops) = if only.is_some() { (100_000, 74_000) } else { (4_000, 6_000) };
-    let cluster = auth::cluster(1, &[], &[(Type::Readwrite, "\0", "\0")]).await;
+    // The longest election timeout lets requests wait for 105 s. The tokens outlast the test.
+    let flags = ["--election-timeout=50000", "--auth-token-ttl=86400"];
+    let cluster = auth::cluster(1, &flags, &[(Type::Readwrite, "\0", "\0")]).await;
     let member = &cluster.members[0];
     let mut clients = cluster.clients().await;
     let permissions = ops / 60;
@@ -76,7 +77,7 @@ async fn expensive_requests_do_not_block_other_clients() {
         before.measure(member);
         let mut peak = Usage::default();
         tokio::select! {
-            finished = timeout(CASE_WITHIN, (case.run)(&mut client)) => finished.unwrap_or_else(|_| panic!("{}: too slow", case.name)),
+            finished = timeout(DEADLINE, (case.run)(&mut client)) => finished.unwrap_or_else(|_| panic!("{}: too slow", case.name)),
             never = peak.measure_repeatedly(member) => match never {},
         }
         let slowest = other_client.slowest().await;

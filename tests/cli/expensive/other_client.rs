@@ -14,11 +14,9 @@ use quorate_proto::etcdserverpb::{
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tonic::Streaming;
 
-use crate::{auth::with_token, common::Clients};
+use crate::common::{Clients, DEADLINE, auth::with_token};
 
 const KEY: &str = "other-client";
-/// Long enough for a slow machine. A slower request counts as failed.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
 pub struct OtherClient {
     task: JoinHandle<()>,
@@ -41,6 +39,7 @@ impl OtherClient {
                 }
                 other_client.round(number, &mut events).await;
                 round.send_replace(number);
+                tokio::time::sleep(Duration::from_millis(10)).await;
             }
         });
         Self { task, rounds, slowest_micros, must_stop }
@@ -84,14 +83,14 @@ impl OtherClientTask {
         let value = number.to_string();
         let put = PutRequest { key: KEY.into(), value: value.clone().into(), ..Default::default() };
         let started = Instant::now();
-        timeout(ANSWER_WITHIN, self.clients.kv.put(with_token(&self.token, put))).await.expect("a put is answered").unwrap();
+        timeout(DEADLINE, self.clients.kv.put(with_token(&self.token, put))).await.expect("a put is answered").unwrap();
         self.record_latency(started);
         let get = RangeRequest { key: KEY.into(), ..Default::default() };
         let read_started = Instant::now();
-        let got = timeout(ANSWER_WITHIN, self.clients.kv.range(with_token(&self.token, get))).await.expect("a read is answered");
+        let got = timeout(DEADLINE, self.clients.kv.range(with_token(&self.token, get))).await.expect("a read is answered");
         self.record_latency(read_started);
         assert_eq!(got.unwrap().into_inner().kvs[0].value, value);
-        let response = timeout(ANSWER_WITHIN, events.message()).await.expect("the watch receives the event").unwrap().unwrap();
+        let response = timeout(DEADLINE, events.message()).await.expect("the watch receives the event").unwrap().unwrap();
         self.record_latency(started);
         let values: Vec<_> = response.events.iter().map(|event| event.kv.as_ref().unwrap().value.clone()).collect();
         assert_eq!(values, [value]);

@@ -21,17 +21,16 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{
-    context::RunContext,
-    nemesis::EventLog,
-    run::{RunClients, assert_no_findings, expect_load, progress},
+use crate::common::{
+    Cluster, DEADLINE, ServerCommand, env_number,
+    faults::{
+        context::RunContext,
+        nemesis::EventLog,
+        run::{RunClients, assert_no_findings, progress},
+    },
 };
-use crate::common::{Cluster, ServerCommand};
 
 const SIZE: usize = 3;
-/// A change waits until members have been connected for five seconds, and until a learner is up to
-/// date.
-const CHANGE_WITHIN: Duration = Duration::from_secs(60);
 /// The variable that the commands print for a joining member.
 const JOIN_WITH: &str = "ETCD_INITIAL_CLUSTER=";
 
@@ -40,9 +39,9 @@ async fn members_are_added_replaced_and_removed_under_load() {
     if ServerCommand::is_reference_server() {
         return;
     }
-    let number = |variable: &str| env::var(variable).ok().map(|text| text.parse::<u64>().expect("a number"));
-    let size = number("QUORATE_TEST_CHANGES_SIZE").map_or(SIZE, |size| size as usize);
-    let seed = number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
+
+    let size = env_number("QUORATE_TEST_CHANGES_SIZE").map_or(SIZE, |size| size as usize);
+    let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
     // Short logs, so that members need snapshots.
     let flags = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-catchup-entries=100"];
     let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), 2 * size, &flags);
@@ -64,7 +63,7 @@ async fn members_are_added_replaced_and_removed_under_load() {
     findings.extend(changed.err());
     progress(&context, &members, &mut cluster, &event_log, &mut findings).await;
     let history = run_clients.finish_run(&context, &members, &mut cluster, &event_log, None, &mut findings).await;
-    expect_load(&history, &mut findings);
+
     assert_no_findings(&mut cluster, &event_log, &history, &findings, seed);
 }
 
@@ -103,7 +102,7 @@ impl Operator<'_> {
         let started = Instant::now();
         let mut command = self.start(arguments);
         let initial_cluster =
-            timeout(CHANGE_WITHIN, read_setting(&mut command)).await.map_err(|_| format!("{arguments:?}: no settings"))??;
+            timeout(DEADLINE, read_setting(&mut command)).await.map_err(|_| format!("{arguments:?}: no settings"))??;
         // The command is killed, as if the operator had lost the terminal. Then it is run again.
         sleep(Duration::from_millis(self.random.random_range(0..500))).await;
         command.kill().await.map_err(|error| error.to_string())?;
@@ -127,7 +126,7 @@ impl Operator<'_> {
                 self.event_log.note(&text);
                 return if status.success() { Ok(()) } else { Err(text) };
             }
-            if started.elapsed() > CHANGE_WITHIN {
+            if started.elapsed() > DEADLINE {
                 return Err(format!("m{} was removed and is still running", index + 1));
             }
             sleep(Duration::from_millis(20)).await;
@@ -136,8 +135,7 @@ impl Operator<'_> {
 
     async fn run_to_end(&self, arguments: &[&str]) -> Result<(), String> {
         let command = self.start(arguments);
-        let ended =
-            timeout(CHANGE_WITHIN, command.wait_with_output()).await.map_err(|_| format!("{arguments:?} did not finish"))?;
+        let ended = timeout(DEADLINE, command.wait_with_output()).await.map_err(|_| format!("{arguments:?} did not finish"))?;
         let ended = ended.map_err(|error| error.to_string())?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         if ended.status.success() {

@@ -30,12 +30,10 @@ use tokio::{
     time::{Instant, interval, sleep, timeout},
 };
 
-use crate::common::{Clients, Cluster, ServerCommand, range_all, wait_for};
+use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, range_all, wait_for};
 
 const KILLS: usize = 2;
 const PUT_INTERVAL: Duration = Duration::from_millis(10);
-/// Far longer than an election.
-const LEADER_WITHIN: Duration = Duration::from_secs(10);
 /// Pause before the next kill, so that heartbeats are regular again.
 const SETTLE: Duration = Duration::from_millis(700);
 
@@ -49,7 +47,7 @@ struct MeasuredServer {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_killed_leader_is_replaced_before_clients_give_up() {
+async fn killed_leader_is_replaced() {
     let kills = env::var("QUORATE_TEST_FAILOVER_KILLS").map_or(KILLS, |text| text.parse().expect("a number of kills"));
     let mut servers = vec![server("under test".into(), ServerCommand::under_test()).await];
     for line in env::var("QUORATE_TEST_FAILOVER_SERVERS").unwrap_or_default().split(';').filter(|line| !line.trim().is_empty()) {
@@ -85,18 +83,15 @@ impl MeasuredServer {
         let killed_at = Instant::now();
         self.cluster.members[old].kill();
         let (put, leader) = tokio::join!(first_put(&survivors, killed_at), first_leader(&survivors, killed_id, killed_at));
-        let (put, errors) = put.unwrap_or_else(|| panic!("{}: no put within {LEADER_WITHIN:?}", self.name));
+        let (put, errors) = put.unwrap_or_else(|| panic!("{}: no put within {DEADLINE:?}", self.name));
         self.puts.push(put);
-        self.leaders.push(leader.unwrap_or_else(|| panic!("{}: no leader within {LEADER_WITHIN:?}", self.name)));
+        self.leaders.push(leader.unwrap_or_else(|| panic!("{}: no leader within {DEADLINE:?}", self.name)));
         for error in errors {
             *self.errors.entry(error).or_default() += 1;
         }
         self.cluster.members[old].restart().await;
         let endpoint = self.cluster.members[old].endpoint();
-        wait_for(LEADER_WITHIN, "the killed member serves again", async || {
-            range_all(&mut Clients::try_to(&endpoint).await?).await.ok()
-        })
-        .await;
+        wait_for("the killed member serves again", async || range_all(&mut Clients::try_to(&endpoint).await?).await.ok()).await;
     }
 
     fn report(&mut self) {
@@ -143,7 +138,7 @@ async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duratio
         }
     };
     let put = tokio::select! {
-        put = timeout(LEADER_WITHIN, first.recv()) => put.ok().flatten()?,
+        put = timeout(DEADLINE, first.recv()) => put.ok().flatten()?,
         () = send => return None,
     };
     done.store(true, Ordering::Relaxed);
@@ -154,7 +149,7 @@ async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duratio
 /// Returns the time when a survivor first named a new leader.
 async fn first_leader(survivors: &[Clients], killed: u64, killed_at: Instant) -> Option<Duration> {
     let mut survivors = survivors.to_vec();
-    timeout(LEADER_WITHIN, async {
+    timeout(DEADLINE, async {
         let mut ticks = interval(PUT_INTERVAL);
         loop {
             ticks.tick().await;

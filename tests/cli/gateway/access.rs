@@ -6,8 +6,11 @@ use quorate_core::security::tls::connect::Connector;
 use serde_json::{Value, json};
 use tower_service::Service;
 
-use super::{call, enable_users, post, read, send, send_over};
-use crate::{common::Cluster, tls::Kit};
+use crate::common::{
+    Cluster,
+    http::{call, enable_users, post, read, send, send_over},
+    tls::Kit,
+};
 
 #[tokio::test]
 async fn token_is_accepted_with_and_without_bearer() {

@@ -13,8 +13,10 @@ use tokio::{
     time::timeout,
 };
 
-use super::{WITHIN, call, post, read, send};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster, DEADLINE,
+    http::{call, post, read, send},
+};
 
 #[tokio::test]
 async fn errors_say_what_is_wrong_and_where() {
@@ -68,6 +70,6 @@ async fn chunked_request_is_applied_only_after_its_last_chunk() {
     // The connection serves another request, whose chunk is malformed.
     stream.write_all(format!("0\r\n\r\n{head}x\r\n").as_bytes()).await.unwrap();
     let mut answers = String::new();
-    timeout(WITHIN, stream.read_to_string(&mut answers)).await.unwrap().unwrap();
+    timeout(DEADLINE, stream.read_to_string(&mut answers)).await.unwrap().unwrap();
     assert!(answers.starts_with("HTTP/1.1 200") && answers.contains("HTTP/1.1 400"), "{answers}");
 }

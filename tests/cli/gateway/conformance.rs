@@ -13,8 +13,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{WITHIN, read, send};
-use crate::common::{Cluster, wait_until};
+use crate::common::{
+    Cluster, DEADLINE,
+    http::{read, send},
+    wait_until,
+};
 
 const RECORDING: &str = include_str!("../data/gateway/etcd-3.7.1.jsonl");
 /// Time in which a stream without responses must stay silent.
@@ -38,7 +41,7 @@ async fn responses_match_the_recording() {
     let ask_version =
         || Request::get("/version").header("host", "localhost").body(Full::<Bytes>::default()).expect("a valid request");
     let decided = async || read(send(&endpoint, ask_version()).await).await.1["storage"] == "3.7.0";
-    wait_until(WITHIN, "the cluster has decided on a version", decided).await;
+    wait_until("the cluster has decided on a version", decided).await;
     let (mut token, mut differences) = (String::new(), Vec::new());
     for line in RECORDING.lines() {
         let case: Case = serde_json::from_str(line).expect("a recorded case is JSON");
@@ -73,7 +76,7 @@ async fn ask(endpoint: &str, case: &Case, token: &mut String) -> (u16, String, S
     let (mut text, mut body) = (String::new(), response.into_body());
     let is_stream = ["/v3/watch", "/v3/election/observe"].contains(&&*path);
     while !is_stream || text.lines().count() < messages {
-        let Some(frame) = timeout(WITHIN, body.frame()).await.expect("the rest in time") else { break };
+        let Some(frame) = timeout(DEADLINE, body.frame()).await.expect("the rest in time") else { break };
         text += std::str::from_utf8(&frame.expect("a complete body").into_data().expect("data")).expect("UTF-8");
     }
     if let Some(found) = TOKEN.captures(&text) {

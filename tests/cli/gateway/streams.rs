@@ -16,12 +16,14 @@ use tokio_tungstenite::{
     tungstenite::{Error, Message, client::IntoClientRequest},
 };
 
-use super::{WITHIN, call, enable_users, post, send};
-use crate::common::Cluster;
+use crate::common::{
+    Cluster, DEADLINE,
+    http::{call, enable_users, post, send},
+};
 
 /// Reads one chunk, which must be a line of JSON.
 async fn next_line(response: &mut Response<Incoming>) -> Option<Value> {
-    let frame = timeout(WITHIN, response.body_mut().frame()).await.expect("a chunk in time")?;
+    let frame = timeout(DEADLINE, response.body_mut().frame()).await.expect("a chunk in time")?;
     let data = frame.expect("an open connection").into_data().expect("data");
     assert_eq!(data.iter().position(|byte| *byte == b'\n'), Some(data.len() - 1), "one line: {data:?}");
     Some(serde_json::from_slice(&data).expect("JSON"))
@@ -65,7 +67,7 @@ async fn a_stream_takes_several_requests() {
 #[tokio::test]
 async fn a_stream_ends_when_the_time_of_its_client_is_over() {
     let cluster = Cluster::single().await;
-    let watch = post("/v3/watch", &[("grpc-timeout", "100m")], r#"{"create_request":{"key":"YQ=="}}"#);
+    let watch = post("/v3/watch", &[("grpc-timeout", "5S")], r#"{"create_request":{"key":"YQ=="}}"#);
     let mut events = send(&cluster.members[0].endpoint(), watch).await;
     assert_eq!(next_line(&mut events).await.unwrap()["result"]["created"], true);
     let error = next_line(&mut events).await.unwrap();
@@ -77,7 +79,7 @@ async fn a_stream_ends_when_the_time_of_its_client_is_over() {
 async fn a_snapshot_is_a_stream_of_base64() {
     let cluster = Cluster::single().await;
     let response = send(&cluster.members[0].endpoint(), post("/v3/maintenance/snapshot", &[], "")).await;
-    let body = timeout(WITHIN, response.into_body().collect()).await.unwrap().unwrap().to_bytes();
+    let body = timeout(DEADLINE, response.into_body().collect()).await.unwrap().unwrap().to_bytes();
     let parts: Vec<Value> =
         body.split_inclusive(|byte| *byte == b'\n').map(|line| serde_json::from_slice(line).unwrap()).collect();
     assert!(parts.len() > 1 && parts.iter().all(|part| part["result"]["blob"].is_string()));
@@ -90,11 +92,11 @@ async fn open(endpoint: &str, path: &str, headers: &[(&'static str, &str)]) -> R
         request.headers_mut().insert(*name, value.parse().unwrap());
     }
     let stream = TcpStream::connect(endpoint).await.unwrap();
-    Ok(timeout(WITHIN, client_async(request, stream)).await.expect("a handshake in time")?.0)
+    Ok(timeout(DEADLINE, client_async(request, stream)).await.expect("a handshake in time")?.0)
 }
 
 async fn next_message(socket: &mut WebSocketStream<TcpStream>) -> Value {
-    let message = timeout(WITHIN, socket.next()).await.expect("a message in time").expect("an open socket").unwrap();
+    let message = timeout(DEADLINE, socket.next()).await.expect("a message in time").expect("an open socket").unwrap();
     serde_json::from_str(message.to_text().unwrap()).expect("JSON")
 }
 
@@ -113,12 +115,14 @@ async fn websocket_carries_a_watch_with_a_token() {
     assert_eq!(call(&endpoint, "/v3/kv/put", &authorization, &json!({"key": "Yg=="})).await.0, 200);
     assert_eq!(next_message(&mut socket).await["result"]["events"][0]["kv"]["key"], "Yg==");
     socket.close(None).await.unwrap();
-    assert!(timeout(WITHIN, socket.next()).await.unwrap().is_none_or(|message| message.is_ok_and(|message| message.is_close())));
+    assert!(
+        timeout(DEADLINE, socket.next()).await.unwrap().is_none_or(|message| message.is_ok_and(|message| message.is_close()))
+    );
 
     let mut unary = open(&endpoint, "/v3/kv/range", &[("cookie", &format!("token={token}"))]).await.unwrap();
     unary.send(Message::text(r#"{"key":"Yg=="}"#)).await.unwrap();
     assert_eq!(next_message(&mut unary).await["count"], "1");
-    assert!(timeout(WITHIN, unary.next()).await.unwrap().unwrap().unwrap().is_close(), "a unary call ends");
+    assert!(timeout(DEADLINE, unary.next()).await.unwrap().unwrap().unwrap().is_close(), "a unary call ends");
 
     let mut stranger = open(&endpoint, "/v3/kv/range", &[]).await.unwrap();
     stranger.send(Message::text(r#"{"key":"Yg=="}"#)).await.unwrap();

@@ -31,16 +31,16 @@ async fn member_with_different_data_does_not_serve() {
     let mut cluster = Cluster::start(3, &[CHECK]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", "the value").await;
-    let status = cluster.members[2].terminate(super::STOP_TIMEOUT).await;
+    let status = cluster.members[2].terminate().await;
     assert!(status.success(), "{status}");
     cluster.members[2].restart().await;
-    cluster.members[2].terminate(super::STOP_TIMEOUT).await;
+    cluster.members[2].terminate().await;
 
     corrupt_value(&cluster.members[2].data_dir, b"the value");
     let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
     cluster.members[2].add_flags(&[&format!("--listen-metrics-urls=http://{metrics}")]);
     cluster.members[2].start();
-    let status = wait_for(super::STOP_TIMEOUT, "the member exits", async || {
+    let status = wait_for("the member exits", async || {
         // The member must not report that it is ready before it exits.
         let answer = try_get(&metrics, "/readyz").unwrap_or_default();
         assert!(!answer.starts_with("HTTP/1.1 200"), "{answer}");

@@ -8,8 +8,8 @@ use std::{
 
 use quorate_proto::etcdserverpb::{PutRequest, kv_client::KvClient};
 
-use crate::{
-    common::{Cluster, ServerCommand, free_ports},
+use crate::common::{
+    Cluster, ServerCommand, free_ports,
     tls::{Kit, Leaf, dial},
 };
 
@@ -66,7 +66,7 @@ async fn kubeadm_flags_start_a_member() {
             let channel = dial(&format!("{address}:{client}"), &kit.client()).await.unwrap();
             KvClient::new(channel).put(PutRequest { key: "k".into(), ..Default::default() }).await.unwrap();
         }
-        assert!(member.terminate(super::STOP_TIMEOUT).await.success());
+        assert!(member.terminate().await.success());
     }
 }
 

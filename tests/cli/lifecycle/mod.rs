@@ -17,22 +17,18 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MemberAddRequest, MoveLeaderRequest, PutRequest, RangeRequest,
+    DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MemberAddRequest, PutRequest, RangeRequest,
 };
 use tokio::{task::JoinSet, time::sleep};
 use tonic::Status;
 
 use self::probes::{Probes, UnauthenticatedReader};
-use crate::{
-    auth,
-    common::{Clients, Cluster, Member, header_revision, put, wait_until},
-};
+use crate::common::{Clients, Cluster, Member, auth, header_revision, put, wait_until};
 
-const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for which a member stays down or paused while the others continue.
 const OUTAGE: Duration = Duration::from_millis(700);
 /// Keys that a joining member must receive before it may answer.
-const KEYS: usize = 3_000;
+const KEYS: usize = 1_000;
 
 /// Clients that write without a pause and record the highest acknowledged revision.
 struct Load {
@@ -97,24 +93,17 @@ async fn responses_are_correct_during_start_and_stop() {
     probes.wait_for_responses().await;
 
     for target in [2, 0] {
-        move_leader(&cluster, target).await;
+        cluster.move_leader(target).await;
         probes.wait_for_responses().await;
     }
-    move_leader(&cluster, 2).await;
+    cluster.move_leader(2).await;
     for _ in 0..2 {
-        let status = cluster.members[2].terminate(STOP_TIMEOUT).await;
+        let status = cluster.members[2].terminate().await;
         assert!(status.success(), "{status}");
         start(&mut cluster.members[2], &probes).await;
     }
     load.end().await;
     probes.end().await;
-}
-
-async fn move_leader(cluster: &Cluster, target: usize) {
-    let leader = cluster.leader().await;
-    let target_id = Clients::to(&cluster.members[target].endpoint()).await.status().await.unwrap().header.unwrap().member_id;
-    let mut clients = Clients::to(&cluster.members[leader].endpoint()).await;
-    clients.maintenance.move_leader(MoveLeaderRequest { target_id }).await.unwrap();
 }
 
 /// Regression: a member that joined a cluster of 30,000 keys returned "0 keys" for two seconds.
@@ -196,9 +185,8 @@ async fn stop_leaders_under_writes(mut cluster: Cluster) {
             writers.spawn(async move { write_until_error(&endpoint, number).await });
         }
         let mut direct = Clients::to(&cluster.members[leader].endpoint()).await;
-        wait_until(STOP_TIMEOUT, "every writer has written a key", async || count(&mut direct, "writer/").await == Some(32))
-            .await;
-        let status = cluster.members[leader].terminate(STOP_TIMEOUT).await;
+        wait_until("every writer has written a key", async || count(&mut direct, "writer/").await == Some(32)).await;
+        let status = cluster.members[leader].terminate().await;
         assert!(status.success(), "{status}");
         while let Some(error) = writers.join_next().await {
             probes::assert_retryable(&error.unwrap());

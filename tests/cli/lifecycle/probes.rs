@@ -23,11 +23,13 @@ use tokio::{
 };
 use tonic::{Code, Status};
 
-use crate::common::{Clients, header_revision, wait_until};
+use crate::common::{Clients, DEADLINE, header_revision, wait_until};
 
-/// A member that does not serve yet delays requests. After this time a probe reconnects.
+/// Requests get lost when the leader changes. After this time a probe reconnects, and then it waits
+/// twice as long until it gets a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-const PHASE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause between two requests of a probe, which leaves the processor to the member.
+const PAUSE: Duration = Duration::from_millis(5);
 /// Number of responses of each kind to wait for in each phase.
 const RESPONSES_PER_PHASE: u64 = 5;
 
@@ -117,7 +119,7 @@ impl Probes {
         let counts = || self.shared.answers.each_ref().map(|count| count.load(Ordering::SeqCst));
         let before = counts();
         let all = async || counts().iter().zip(before).all(|(now, before)| *now >= before + RESPONSES_PER_PHASE);
-        wait_until(PHASE_TIMEOUT, "requests of each kind are answered", all).await;
+        wait_until("requests of each kind are answered", all).await;
     }
 
     /// Stops the probes. Panics if one of them received a wrong response.
@@ -130,15 +132,16 @@ impl Probes {
 }
 
 async fn probe(shared: Arc<Shared>, kind: Kind, at: usize) {
+    let mut limit = RESPONSE_TIMEOUT;
     while !shared.stop.load(Ordering::SeqCst) {
         let Some(mut clients) = Clients::try_to(&shared.endpoint).await else {
-            sleep(Duration::from_millis(1)).await;
+            sleep(PAUSE).await;
             continue;
         };
         while !shared.stop.load(Ordering::SeqCst) {
             // Read both before the request is sent: the response may lack later writes.
             let (floor, acknowledged) = (shared.floor.load(Ordering::SeqCst), shared.acknowledged.load(Ordering::SeqCst));
-            match timeout(RESPONSE_TIMEOUT, send_request(&mut clients, kind)).await {
+            match timeout(limit, send_request(&mut clients, kind)).await {
                 Ok(Ok(revision)) => {
                     let least = if kind.is_linearizable() { acknowledged } else { floor };
                     let has_revision = kind != Kind::Members;
@@ -148,12 +151,17 @@ async fn probe(shared: Arc<Shared>, kind: Kind, at: usize) {
                     );
                     shared.acknowledged.fetch_max(revision, Ordering::SeqCst);
                     shared.answers[at].fetch_add(1, Ordering::SeqCst);
+                    limit = RESPONSE_TIMEOUT.max(limit / 2);
+                    sleep(PAUSE).await;
                 }
                 Ok(Err(status)) => {
                     assert_retryable(&status);
                     break;
                 }
-                Err(_) => break,
+                Err(_) => {
+                    limit *= 2;
+                    break;
+                }
             }
         }
     }
@@ -265,9 +273,12 @@ impl UnauthenticatedReader {
             let (endpoint, stop, refusals) = (endpoint.to_owned(), Arc::clone(&stop), Arc::clone(&refusals));
             tasks.spawn(async move {
                 while !stop.load(Ordering::SeqCst) {
-                    let Some(mut clients) = Clients::try_to(&endpoint).await else { continue };
+                    let Some(mut clients) = Clients::try_to(&endpoint).await else {
+                        sleep(Duration::from_millis(1)).await;
+                        continue;
+                    };
                     let request = || RangeRequest { key: key.into(), serializable: true, ..Default::default() };
-                    while let Ok(answer) = timeout(RESPONSE_TIMEOUT, clients.kv.range(request())).await {
+                    while let Ok(answer) = timeout(DEADLINE, clients.kv.range(request())).await {
                         let status = answer.expect_err("a read without a user is refused");
                         if status.message() != "etcdserver: user name is empty" {
                             assert_retryable(&status);
@@ -286,7 +297,7 @@ impl UnauthenticatedReader {
 
     /// Waits for refusals, then stops. Panics if the key was read.
     pub async fn expect_refusals(mut self) {
-        wait_until(PHASE_TIMEOUT, "reads are refused", async || self.refusals.load(Ordering::SeqCst) > 20).await;
+        wait_until("reads are refused", async || self.refusals.load(Ordering::SeqCst) > 20).await;
         self.stop.store(true, Ordering::SeqCst);
         while let Some(ended) = self.tasks.join_next().await {
             ended.unwrap();

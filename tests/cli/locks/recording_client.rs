@@ -1,6 +1,6 @@
 //! A client of the Lock and Election services that records responses as lines of text.
 
-use std::{fmt::Write, time::Duration};
+use std::fmt::Write;
 
 use quorate_proto::{
     etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeResponse, ResponseHeader},
@@ -14,9 +14,7 @@ use quorate_proto::{
 use tokio::{sync::mpsc, task::JoinHandle};
 use tonic::{Status, transport::Channel};
 
-use crate::common::{Clients, connect, header_revision, range_all, wait_until};
-
-const TIMEOUT: Duration = Duration::from_secs(20);
+use crate::common::{Clients, DEADLINE, connect, header_revision, range_all, wait_until};
 
 /// A client that appends each response to a transcript.
 #[derive(Clone)]
@@ -111,7 +109,7 @@ impl RecordingClient {
 
     /// Waits until a key is deleted, then records it.
     pub async fn wait_for_deletion(&mut self, case: &str, key: &str) {
-        wait_until(TIMEOUT, "the key is deleted", async || !self.has(key).await).await;
+        wait_until("the key is deleted", async || !self.has(key).await).await;
         let header = self.all().await.header;
         self.record("deleted", case, Ok(format!("{key} {}", at(&header))));
     }
@@ -136,7 +134,7 @@ impl RecordingClient {
         task: JoinHandle<Result<String, Status>>,
     ) -> PendingRequest {
         let key = format!("{name}/{lease:x}");
-        wait_until(TIMEOUT, "its key exists", async || self.has(&key).await).await;
+        wait_until("its key exists", async || self.has(&key).await).await;
         assert!(!task.is_finished(), "{what} {name} did not wait");
         PendingRequest { what, task }
     }
@@ -145,7 +143,7 @@ impl RecordingClient {
     pub async fn answer(&mut self, case: &str, waiting: PendingRequest) {
         let what = waiting.what;
         let answer =
-            tokio::time::timeout(TIMEOUT, waiting.answer()).await.unwrap_or_else(|_| panic!("{what} {case} is not answered"));
+            tokio::time::timeout(DEADLINE, waiting.answer()).await.unwrap_or_else(|_| panic!("{what} {case} is not answered"));
         self.record(what, case, answer);
     }
 
@@ -204,7 +202,7 @@ impl RecordingClient {
 
     /// Records the next response of an observer.
     pub async fn observed(&mut self, observer: &mut Observer) {
-        let leader = tokio::time::timeout(TIMEOUT, observer.next()).await.expect("the observer receives a response");
+        let leader = tokio::time::timeout(DEADLINE, observer.next()).await.expect("the observer receives a response");
         let line = leader.unwrap_or_else(|status| format!("{status}"));
         writeln!(self.transcript, "observe: {line}").unwrap();
     }

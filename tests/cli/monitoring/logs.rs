@@ -5,27 +5,37 @@ use std::time::Duration;
 use http::Request;
 use http_body_util::Full;
 use quorate_proto::etcdserverpb::PutRequest;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep};
 
-use super::WITHIN;
-use crate::{
-    common::{Cluster, Member, put, wait_until},
-    gateway::{enable_users, send},
+use super::wait_until_positive;
+use crate::common::{
+    Cluster, Member,
+    http::{enable_users, send},
+    put, wait_until,
 };
 
 async fn wait_for_line(member: &Member, parts: &[&str]) {
     let is_logged = async || member.log_text().lines().any(|line| parts.iter().all(|part| line.contains(part)));
-    wait_until(WITHIN, &format!("a line with {parts:?}"), is_logged).await;
+    wait_until(&format!("a line with {parts:?}"), is_logged).await;
 }
 
 #[tokio::test]
 async fn slow_request_is_logged_with_its_stage_when_the_client_gives_up() {
-    let mut cluster = Cluster::start(2, &["--warning-apply-duration=1us"]).await;
+    let mut cluster = Cluster::stable(2, &["--warning-apply-duration=1us"]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", "value").await;
     wait_for_line(&cluster.members[0], &["apply request took too long", r#""operation":"Put""#]).await;
     cluster.members[1].pause();
-    timeout(Duration::from_secs(2), clients.kv.put(PutRequest { key: "key".into(), ..Default::default() })).await.unwrap_err();
+    let began = Instant::now();
+    let give_up = async {
+        wait_until_positive(&cluster.members[0], "etcd_server_proposals_pending").await;
+        // The replication then takes longer than all stages before it, and than the limit for warnings.
+        sleep(began.elapsed() + Duration::from_secs(1)).await;
+    };
+    tokio::select! {
+        answer = clients.kv.put(PutRequest { key: "key".into(), ..Default::default() }) => panic!("{answer:?}"),
+        () = give_up => {}
+    }
     wait_for_line(&cluster.members[0], &["KV/Put", "Cancelled", r#""slowest-stage":"replicate and sync""#]).await;
 }
 

@@ -2,11 +2,8 @@
 
 use quorate_proto::etcdserverpb::{HashRequest, RangeRequest};
 
-use super::{WITHIN, get, scrape, total, wait_until_positive};
-use crate::{
-    common::{Clients, Cluster, Member, StoreWatch, put, wait_until},
-    snapshots::quorate,
-};
+use super::{scrape, total, wait_until_positive};
+use crate::common::{Clients, Cluster, Member, StoreWatch, blocking::quorate, http::get, put, wait_until};
 
 /// Parts of the names of metrics that may be 0 in a healthy and idle cluster.
 const MAY_BE_ZERO: &[&str] =
@@ -70,7 +67,8 @@ async fn no_metric_stays_at_zero() {
 
 #[tokio::test]
 async fn failures_of_members_are_counted() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    // The read below must arrive before the election.
+    let mut cluster = Cluster::start(3, &["--election-timeout=3000"]).await;
     let at = cluster.leader().await;
     cluster.members.swap(0, at);
     let [leader, second, third] = &mut cluster.members[..] else { unreachable!() };
@@ -82,7 +80,7 @@ async fn failures_of_members_are_counted() {
     for name in ["etcd_server_read_indexes_failed_total", "etcd_network_disconnected_peers_total"] {
         wait_until_positive(second, name).await;
     }
-    wait_until(WITHIN, "the new leader cannot reach the old one", async || {
+    wait_until("the new leader cannot reach the old one", async || {
         total(&(scrape(second).await + &scrape(third).await), "etcd_network_peer_sent_failures_total") > 0.0
     })
     .await;
@@ -95,7 +93,7 @@ async fn number_of_keys_follows_writes_and_survives_a_restart() {
     let member = &mut cluster.members[0];
     let has_keys = async |member: &Member, keys: u32| {
         let line = format!("\netcd_debugging_mvcc_keys_total {keys}\n");
-        wait_until(WITHIN, &line, async || scrape(member).await.contains(&line)).await;
+        wait_until(&line, async || scrape(member).await.contains(&line)).await;
     };
     for key in ["a1", "a2", "a1", "b"] {
         put(&mut clients, key, "v").await;

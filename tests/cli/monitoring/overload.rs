@@ -5,13 +5,13 @@ use quorate_proto::etcdserverpb::{
 };
 use tokio::task::JoinSet;
 
-use super::{WITHIN, scrape, total, wait_until_positive};
+use super::{scrape, total, wait_until_positive};
 use crate::common::{Clients, Cluster, wait_until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     // The leader stays, and requests do not time out, while the follower is paused.
-    let mut cluster = Cluster::start(2, &["--election-timeout=10000"]).await;
+    let mut cluster = Cluster::stable(2, &[]).await;
     let at = cluster.leader().await;
     cluster.members.swap(0, at);
     let [leader, follower] = &mut cluster.members[..] else { unreachable!() };
@@ -28,7 +28,7 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     let pending = async || total(&scrape(leader).await, "etcd_server_proposals_pending");
     let before = pending().await;
     let resume = async {
-        wait_until(WITHIN, "the commands are proposed", async || pending().await >= before + 3.0).await;
+        wait_until("the commands are proposed", async || pending().await >= before + 3.0).await;
         follower.resume();
         Ok(())
     };

@@ -12,11 +12,7 @@ use tokio::{net::TcpListener, sync::mpsc, time::timeout};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, transport::Server};
 
-use super::WITHIN;
-use crate::{
-    common::{Cluster, free_ports, put, range_all},
-    gateway::call,
-};
+use crate::common::{Cluster, DEADLINE, free_ports, http::call, put, range_all};
 
 struct Collector(mpsc::UnboundedSender<ResourceSpans>);
 
@@ -47,7 +43,7 @@ async fn spans_at_rate(rate: u32) -> Vec<Span> {
     assert_eq!(call(&cluster.endpoints()[0], "/v3/kv/put", &parent, &json!({"key": "YQ=="})).await.0, 200);
     let mut spans: Vec<Span> = Vec::new();
     while spans.last().is_none_or(|span| span.name != "etcdserverpb.KV/Put") {
-        let batch = timeout(WITHIN, received.recv()).await.unwrap().unwrap();
+        let batch = timeout(DEADLINE, received.recv()).await.unwrap().unwrap();
         assert!(format!("{:?}", batch.resource).contains("first"));
         spans.extend(batch.scope_spans.into_iter().flat_map(|scope| scope.spans));
     }
@@ -84,5 +80,5 @@ async fn member_serves_and_stops_without_its_collector() {
     for _ in 0..400 {
         put(&mut clients, "key", "value").await;
     }
-    assert!(cluster.members[0].terminate(WITHIN).await.success());
+    assert!(cluster.members[0].terminate().await.success());
 }

@@ -1,25 +1,24 @@
 //! Members that start without their data, or with the data of an earlier cluster.
+//!
+//! `QUORATE_TEST_NETWORK_ROUNDS` sets how many times a member loses its data.
 
-use std::{fs, time::Duration};
+use std::fs;
 
 use rand::{Rng, seq::SliceRandom};
 
-use super::{scenario::number, wait_until_writable};
-use crate::{
-    common::{Clients, Cluster, Member, ServerCommand, put, wait_for},
+use crate::common::{
+    Clients, Cluster, Member, ServerCommand, env_number,
     faults::{
         context::RunContext,
         nemesis::EventLog,
         run::{RunClients, assert_no_findings, progress},
     },
+    put, wait_for, wait_until_writable,
 };
-
-const FLAGS: [&str; 2] = ["--heartbeat-interval=50", "--election-timeout=500"];
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits until a member has exited, and returns its log since `before`.
 async fn expect_exit(member: &mut Member, before: usize) -> String {
-    let status = wait_for(TIMEOUT, &format!("{} stops", member.name), async || member.exited()).await;
+    let status = wait_for(&format!("{} stops", member.name), async || member.exited()).await;
     let log = member.log_text();
     assert_eq!(status.code(), Some(1), "{log}");
     log[before..].to_owned()
@@ -32,7 +31,7 @@ async fn expect_exit(member: &mut Member, before: usize) -> String {
 /// served old data.
 #[tokio::test]
 async fn member_with_data_of_an_earlier_cluster_stops() {
-    let mut cluster = Cluster::start(3, &FLAGS).await;
+    let mut cluster = Cluster::start(3, &[]).await;
     let mut clients = cluster.clients().await;
     for i in 0..30 {
         put(&mut clients, format!("old{i}"), "value").await;
@@ -61,7 +60,7 @@ async fn member_with_data_of_an_earlier_cluster_stops() {
     fs::rename(&old.data_dir, old.data_dir.with_extension("earlier")).unwrap();
     old.start();
     cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
-    wait_for(TIMEOUT, "all members have the same history", async || {
+    wait_for("all members have the same history", async || {
         let mut hashes = Vec::new();
         for member in &cluster.members {
             let answer = Clients::to(&member.endpoint()).await.hash_kv(0).await.ok()?;
@@ -76,7 +75,7 @@ async fn member_with_data_of_an_earlier_cluster_stops() {
 /// different clusters with equal ids. They diverged without an error.
 #[tokio::test]
 async fn members_of_two_clusters_with_equal_flags_never_join() {
-    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &FLAGS);
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let [first, second, third] = &mut cluster.members[..] else { unreachable!("there are three") };
     for member in [&mut *first, &mut *second] {
         member.start();
@@ -99,7 +98,7 @@ async fn members_of_two_clusters_with_equal_flags_never_join() {
     // Now the two running members have never been connected.
     let before = third.log_text().len();
     second.start();
-    wait_for(TIMEOUT, "the third member connects to the second", async || {
+    wait_for("the third member connects to the second", async || {
         third.log_text()[before..].contains("another cluster that was created with the same flags").then_some(())
     })
     .await;
@@ -111,7 +110,7 @@ async fn members_of_two_clusters_with_equal_flags_never_join() {
 /// A new cluster may use the URLs of an old cluster that still runs.
 #[tokio::test]
 async fn cluster_with_new_token_replaces_old_cluster() {
-    let mut cluster = Cluster::start(3, &FLAGS).await;
+    let mut cluster = Cluster::start(3, &[]).await;
     wait_until_writable(&cluster.members[0].endpoint()).await;
     for i in 0..3 {
         let member = &mut cluster.members[i];
@@ -134,9 +133,9 @@ async fn member_without_its_data_is_refused_by_later_members() {
     if ServerCommand::is_reference_server() {
         return;
     }
-    let rounds = number("QUORATE_TEST_NETWORK_ROUNDS").unwrap_or(1);
-    let seed = number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
-    let mut cluster = Cluster::start(3, &FLAGS).await;
+    let rounds = env_number("QUORATE_TEST_NETWORK_ROUNDS").unwrap_or(1);
+    let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
+    let mut cluster = Cluster::start(3, &[]).await;
     let mut ids = Vec::new();
     for endpoint in cluster.endpoints() {
         ids.push(Clients::to(&endpoint).await.status().await.unwrap().header.unwrap().member_id);
@@ -157,7 +156,7 @@ async fn member_without_its_data_is_refused_by_later_members() {
         fs::rename(&lost.data_dir, &aside).unwrap();
         let before = lost.log_text().len();
         lost.start();
-        wait_for(TIMEOUT, "the member opens its data directory", async || {
+        wait_for("the member opens its data directory", async || {
             lost.log_text()[before..].contains("opened data directory").then_some(())
         })
         .await;

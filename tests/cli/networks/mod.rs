@@ -1,71 +1,18 @@
-//! Clusters under difficult network conditions, and members that lost their data.
+//! Members that are far apart, and members that lost their data ([`data`]).
 //!
-//! | file | condition |
-//! |---|---|
-//! | this one | members far apart |
-//! | `links` | slow links, lost packets, one-way firewalls, partitions |
-//! | `addresses` | changed addresses |
-//! | `names` | changed DNS answers, name servers that do not respond |
-//! | `data` | members without their data, or with the data of an earlier cluster |
-//!
-//! Most tests run in network namespaces ([`lab`]), under load ([`scenario`]). They need root,
-//! `/dev/net/tun` and iproute2, and print a warning where these are missing. The tests in this file
-//! use the proxies of `faults::network` and run everywhere.
-//!
-//! `QUORATE_TEST_NETWORK_SECS` sets how long each step of a scenario lasts,
-//! `QUORATE_TEST_NETWORK_ROUNDS` how many times a member loses its data.
+//! The second suite has the tests in network namespaces.
 
-mod addresses;
 mod data;
-mod lab;
-mod links;
-mod names;
-mod router;
-mod scenario;
 
-use std::{
-    io::{self, Write},
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
-use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
-use tokio::time::timeout;
+use quorate_proto::etcdserverpb::RangeRequest;
 
-use crate::{
-    common::{Clients, Cluster, Member, ServerCommand, wait_for},
+use crate::common::{
+    Clients, Cluster, Member, ServerCommand,
     faults::network::{From, Network, Rule},
+    wait_until_writable,
 };
-
-/// A healthy majority accepts a write within this time. A slower write is only logged, because
-/// machines that run many tests are slower.
-const EXPECTED_TIME: Duration = Duration::from_secs(5);
-const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Waits until this member accepts a write.
-async fn wait_until_writable(endpoint: &str) {
-    let begun = Instant::now();
-    wait_for(WRITE_TIMEOUT, &format!("{endpoint} accepts a write"), async || put_once(endpoint, "served", b"by it").await).await;
-    if begun.elapsed() > EXPECTED_TIME {
-        writeln!(io::stderr(), "note: {endpoint} accepted its first write after {:?}", begun.elapsed())
-            .expect("standard error can be written");
-    }
-}
-
-async fn put_once(endpoint: &str, key: &str, value: &[u8]) -> Option<()> {
-    let request = PutRequest { key: key.as_bytes().to_vec().into(), value: value.to_vec().into(), ..PutRequest::default() };
-    let put = async { Clients::try_to(endpoint).await?.kv.put(request).await.ok() };
-    timeout(REQUEST_TIMEOUT, put).await.ok().flatten().map(drop)
-}
-
-/// Reads a key once. Returns `None` if the member does not respond, and `Some(None)` if there is no
-/// such key.
-async fn read_once(endpoint: &str, key: &str, serializable: bool, limit: Duration) -> Option<Option<Vec<u8>>> {
-    let request = RangeRequest { key: key.as_bytes().to_vec().into(), serializable, ..RangeRequest::default() };
-    let read = async { Clients::try_to(endpoint).await?.kv.range(request).await.ok() };
-    let answer = timeout(limit, read).await.ok().flatten()?.into_inner();
-    Some(answer.kvs.into_iter().next().map(|kv| kv.value.to_vec()))
-}
 
 /// Starts three members whose messages take `delay` in each direction.
 async fn distant_members(delay: Duration, with_tls: bool) -> (Network, Cluster) {
@@ -114,8 +61,9 @@ async fn distant_followers_answer_linearizable_reads() {
     let (_network, cluster) = distant_members(Duration::from_millis(160), false).await;
     for member in &cluster.members {
         let endpoint = member.endpoint();
-        // One request with its own deadline: of many retries, one could succeed by chance.
-        let answer = read_once(&endpoint, "served", false, Duration::from_secs(7)).await;
-        assert_eq!(answer, Some(Some(b"by it".to_vec())), "{}", member.name);
+        // One request: of many retries, one could succeed by chance.
+        let request = RangeRequest { key: "served".into(), ..Default::default() };
+        let answer = Clients::to(&endpoint).await.kv.range(request).await.unwrap().into_inner();
+        assert_eq!(answer.kvs[0].value, "by it", "{}", member.name);
     }
 }

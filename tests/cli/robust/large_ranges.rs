@@ -1,7 +1,5 @@
 //! Large ranges, which are sent in parts while the client reads them.
 
-use std::time::Duration;
-
 use bytes::{BufMut, BytesMut};
 use futures_util::future::join_all;
 use prost::Message;
@@ -11,9 +9,8 @@ use quorate_proto::etcdserverpb::{
 use tokio::time::timeout;
 
 use super::stalled_clients::{call, connection, framed};
-use crate::common::{Cluster, put, range_all, wait_until};
+use crate::common::{Cluster, DEADLINE, LONG_ELECTION_TIMEOUT, put, range_all, wait_until};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 
 /// A large range is sent in parts. Its revision stays readable until the client has received it.
@@ -31,7 +28,7 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
     let (answer, mut body) = call(&slow, "Range").await;
     let all = RangeRequest { key: "k/".into(), range_end: "k0".into(), ..Default::default() };
     body.send_data(framed(&all), true).unwrap();
-    let answer = timeout(TIMEOUT, answer).await.expect("the response begins").unwrap();
+    let answer = timeout(DEADLINE, answer).await.expect("the response begins").unwrap();
     for at in 0..KEYS {
         put(&mut c, format!("k/{at:02}"), "new").await;
     }
@@ -43,7 +40,7 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
     assert!(!member.log_text().contains(COMPACTED), "the sweep waits for the response");
 
     let (mut answer, mut bytes) = (answer.into_body(), BytesMut::new());
-    while let Some(data) = timeout(TIMEOUT, answer.data()).await.expect("the response continues") {
+    while let Some(data) = timeout(DEADLINE, answer.data()).await.expect("the response continues") {
         let data = data.unwrap();
         answer.flow_control().release_capacity(data.len()).unwrap();
         bytes.put(data);
@@ -56,7 +53,7 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
         assert!(kv.value.len() == MIB as usize && kv.value.iter().all(|byte| *byte == b'a'));
     }
     put(&mut c, "again", "").await;
-    wait_until(TIMEOUT, "the sweep ends", async || member.log_text().contains(COMPACTED)).await;
+    wait_until("the sweep ends", async || member.log_text().contains(COMPACTED)).await;
 }
 
 /// Regression: a response waited for the memory that it used itself. Its client got nothing and was
@@ -66,7 +63,7 @@ async fn concurrent_large_ranges_are_complete_although_memory_is_short() {
     const TXNS: usize = 160;
     const OPS: usize = 128;
     const READERS: usize = 8;
-    let cluster = Cluster::start(1, &[&format!("--max-unread-bytes={MIB}")]).await;
+    let cluster = Cluster::start(1, &[LONG_ELECTION_TIMEOUT, &format!("--max-unread-bytes={MIB}")]).await;
     let mut c = cluster.clients().await;
     for txn in 0..TXNS {
         let put =
@@ -76,7 +73,7 @@ async fn concurrent_large_ranges_are_complete_although_memory_is_short() {
     }
     let read = async || {
         let mut c = cluster.clients().await;
-        timeout(TIMEOUT, range_all(&mut c)).await.expect("a range is answered").unwrap().kvs.len()
+        timeout(DEADLINE, range_all(&mut c)).await.expect("a range is answered").unwrap().kvs.len()
     };
     assert_eq!(read().await, TXNS * OPS);
     assert_eq!(join_all((0..READERS).map(|_| read())).await, [TXNS * OPS; READERS]);

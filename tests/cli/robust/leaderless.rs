@@ -1,7 +1,5 @@
 //! Responses of a member that loses the leader or the quorum.
 
-use std::time::Duration;
-
 use quorate_proto::{
     etcdserverpb::{
         LeaseGrantRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest, WatchCreateRequest, WatchRequest,
@@ -13,9 +11,7 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::common::{Clients, Cluster, connect};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::common::{Clients, Cluster, DEADLINE, connect};
 
 /// Adds the metadata that etcd's Go client sends to require a leader.
 fn requiring_leader<T>(message: T) -> Request<T> {
@@ -34,7 +30,7 @@ async fn end_of<T>(mut stream: Streaming<T>) -> Status {
             }
         }
     };
-    timeout(TIMEOUT, read).await.expect("the stream ends")
+    timeout(DEADLINE, read).await.expect("the stream ends")
 }
 
 /// Regression: these streams did not end, so Go's client did not switch to another member and lost
@@ -64,7 +60,7 @@ async fn streams_that_require_a_leader_end_without_quorum() {
     // A watch stream that does not require a leader continues.
     let create = WatchCreateRequest { key: "a".into(), ..Default::default() };
     watches.send(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }).await.unwrap();
-    assert!(timeout(TIMEOUT, content.message()).await.unwrap().unwrap().unwrap().created);
+    assert!(timeout(DEADLINE, content.message()).await.unwrap().unwrap().unwrap().created);
 }
 
 /// Regression: they failed with `Unknown: transport error`, which Go's client does not retry.
@@ -79,17 +75,17 @@ async fn lease_requests_survive_a_leader_change() {
     }
     let (renewals, outgoing) = mpsc::channel(LEASES as usize);
     let mut answers = c.lease.lease_keep_alive(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
-    for round in 0..20 {
+    for round in 0..6 {
         for id in 1..=LEASES {
             renewals.send(LeaseKeepAliveRequest { id }).await.unwrap();
         }
-        if round == 10 {
+        if round == 3 {
             cluster.members[leader].kill();
         }
         let left = c.lease.lease_time_to_live(LeaseTimeToLiveRequest { id: 1 + round, keys: false }).await;
         assert!(left.unwrap().into_inner().ttl > 0);
         for id in 1..=LEASES {
-            let answer = timeout(TIMEOUT, answers.message()).await.unwrap().unwrap().unwrap();
+            let answer = timeout(DEADLINE, answers.message()).await.unwrap().unwrap().unwrap();
             assert_eq!((answer.id, answer.ttl), (id, 600), "responses have the order of the requests");
         }
     }

@@ -1,7 +1,5 @@
 //! Malformed HTTP/2 and protobuf: only the affected request or connection fails.
 
-use std::time::Duration;
-
 use bytes::{BufMut, Bytes, BytesMut};
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Full};
@@ -16,10 +14,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, body::Body, transport::Channel};
 use tower_service::Service;
 
-use crate::common::{Clients, Cluster, ServerCommand, connect, put, range_all};
+use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, connect, put, range_all};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Builds an HTTP/2 frame: length, kind, flags, stream, payload.
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
@@ -63,13 +60,13 @@ async fn malformed_http2_closes_only_its_connection() {
         // The server may close the connection during the write.
         _ = socket.write_all(bytes).await;
         let mut rest = Vec::new();
-        let closed = timeout(TIMEOUT, socket.read_to_end(&mut rest)).await;
+        let closed = timeout(DEADLINE, socket.read_to_end(&mut rest)).await;
         // Some other servers tolerate some of these cases.
         let is_closed = closed.is_ok() || ServerCommand::is_reference_server();
         assert!(is_closed, "{name}: the connection is still open, after {} bytes", rest.len());
         // The first connection still works: a write succeeds and its watch receives the event.
         let revision = put(&mut c, "a", i.to_string()).await;
-        let seen = timeout(TIMEOUT, watch.message()).await.unwrap_or_else(|_| panic!("{name}: no event from the watch"));
+        let seen = timeout(DEADLINE, watch.message()).await.unwrap_or_else(|_| panic!("{name}: no event from the watch"));
         assert_eq!(seen.unwrap().unwrap().events[0].kv.as_ref().unwrap().mod_revision, revision, "{name}");
     }
     assert!(cluster.members[0].exited().is_none());
@@ -98,11 +95,11 @@ async fn raw_call(name: &str, channel: &mut Channel, path: &str, content_type: &
         .body(Body::new(Full::new(body)))
         .expect("a request");
     std::future::poll_fn(|context| channel.poll_ready(context)).await.expect("the connection is open");
-    let response = timeout(TIMEOUT, channel.call(request)).await;
+    let response = timeout(DEADLINE, channel.call(request)).await;
     let response = response.unwrap_or_else(|_| panic!("{name}: no answer in time"));
     let response = response.unwrap_or_else(|error| panic!("{name}: no answer: {error}"));
     let (parts, body) = response.into_parts();
-    let collected = timeout(TIMEOUT, body.collect()).await.unwrap_or_else(|_| panic!("{name}: no end in time"));
+    let collected = timeout(DEADLINE, body.collect()).await.unwrap_or_else(|_| panic!("{name}: no end in time"));
     let trailers = collected.ok().and_then(|body| body.trailers().cloned()).unwrap_or_default();
     let code = trailers.get("grpc-status").or(parts.headers.get("grpc-status"));
     (parts.status, code.map(|code| Code::from_bytes(code.as_bytes())))
@@ -154,9 +151,6 @@ async fn malformed_messages_are_refused_and_change_nothing() {
         ("an unknown method", "/etcdserverpb.KV/Guess", message(0, 0, &[]), Code::Unimplemented),
         ("an unknown service", "/etcdserverpb.Guess/Put", message(0, 0, &[]), Code::Unimplemented),
     ] {
-        if body.is_empty() && ServerCommand::is_reference_server() {
-            continue; // some servers never respond to a request without a message
-        }
         let (status, got) = raw_call(name, &mut channel, path, grpc, body).await;
         assert_eq!(status, StatusCode::OK, "{name}");
         // Every server must refuse. The exact code is only checked for our own server.

@@ -5,11 +5,10 @@ use std::time::Duration;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
 use tokio::time::{sleep, timeout};
 
-use crate::common::{Clients, Cluster, header_revision, put, wait_for};
+use crate::common::{Clients, Cluster, DEADLINE, SHORT_TTL_SECS, header_revision, put, retry};
 
 const ROUNDS: usize = 3;
 const READS: usize = 20;
-const ELECTED_WITHIN: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paused_leader_returns_no_stale_reads() {
@@ -21,9 +20,9 @@ async fn paused_leader_returns_no_stale_reads() {
         cluster.members[leader].pause();
         let mut other = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
         let value = format!("round {round}");
-        let acknowledged = wait_for(ELECTED_WITHIN, "the other members accept writes", async || {
+        let acknowledged = retry("the other members accept writes", async || {
             let request = PutRequest { key: "a".into(), value: value.clone().into(), ..Default::default() };
-            let answer = timeout(Duration::from_secs(3), other.kv.put(request)).await.ok()?.ok()?;
+            let answer = other.kv.put(request).await.ok()?;
             Some(header_revision(&answer.into_inner().header))
         })
         .await;
@@ -34,7 +33,7 @@ async fn paused_leader_returns_no_stale_reads() {
             let mut old = old.clone();
             tokio::spawn(async move {
                 let get = RangeRequest { key: "a".into(), ..Default::default() };
-                timeout(Duration::from_secs(15), old.kv.range(get)).await
+                timeout(DEADLINE, old.kv.range(get)).await
             })
         };
         let mut reads: Vec<_> = (0..READS).map(|_| read()).collect();
@@ -50,9 +49,9 @@ async fn paused_leader_returns_no_stale_reads() {
             }
         }
         // The member rejoins and returns current data.
-        let current = wait_for(ELECTED_WITHIN, "the paused member answers again", async || {
+        let current = retry("the paused member answers again", async || {
             let get = RangeRequest { key: "a".into(), ..Default::default() };
-            Some(timeout(Duration::from_secs(3), old.kv.range(get)).await.ok()?.ok()?.into_inner())
+            Some(old.kv.range(get).await.ok()?.into_inner())
         })
         .await;
         assert_eq!(current.kvs[0].value, value);
@@ -61,11 +60,10 @@ async fn paused_leader_returns_no_stale_reads() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paused_leader_does_not_expire_renewed_leases() {
-    const TTL_SECS: i64 = 4;
     let mut cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
     let mut c = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
-    let id = c.lease.lease_grant(LeaseGrantRequest { ttl: TTL_SECS, id: 0 }).await.unwrap().into_inner().id;
+    let id = c.lease.lease_grant(LeaseGrantRequest { ttl: SHORT_TTL_SECS, id: 0 }).await.unwrap().into_inner().id;
     c.kv.put(PutRequest { key: "kept".into(), lease: id, ..Default::default() }).await.unwrap();
     let mut renew = {
         let mut c = c.clone();
@@ -76,7 +74,7 @@ async fn paused_leader_does_not_expire_renewed_leases() {
             };
             // Renewals fail while there is no leader.
             if let Ok(Ok(Some(answer))) = timeout(Duration::from_secs(2), call).await {
-                assert_eq!(answer.ttl, TTL_SECS, "the lease was lost");
+                assert_eq!(answer.ttl, SHORT_TTL_SECS, "the lease was lost");
             }
         }
     };
@@ -84,7 +82,7 @@ async fn paused_leader_does_not_expire_renewed_leases() {
     cluster.members[leader].pause();
     let paused = tokio::time::Instant::now();
     // Wait longer than the paused leader's deadline for the lease.
-    while paused.elapsed() < Duration::from_secs(TTL_SECS as u64 + 3) {
+    while paused.elapsed() < Duration::from_secs(SHORT_TTL_SECS as u64 + 3) {
         renew().await;
         sleep(Duration::from_millis(200)).await;
     }

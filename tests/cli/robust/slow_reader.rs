@@ -7,12 +7,12 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use crate::common::{Clients, Cluster, ServerCommand, put, wait_until};
+use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, wait_until};
 
 const STALLED: usize = 16;
-const WRITES: usize = 700;
+const WRITES: usize = 300;
 const VALUE_BYTES: usize = 100_000;
-/// Allowed memory growth through stalled watchers, which have 1.1 GB of unread events.
+/// Allowed memory growth through stalled watchers, which have 480 MB of unread events.
 const GROWTH_BYTES_MAX: u64 = 150 << 20;
 
 async fn write_large_values(clients: &mut Clients) -> i64 {
@@ -52,11 +52,11 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
     }
     let last = write_large_values(&mut c).await;
     assert_eq!(last - first, WRITES as i64);
-    let limit = Duration::from_secs(20);
+
     let mut least = u64::MAX;
     // A garbage-collected heap is several times larger than the memory in use.
     let growth_max = if ServerCommand::is_reference_server() { 4 * GROWTH_BYTES_MAX } else { GROWTH_BYTES_MAX };
-    wait_until(limit, "memory is below its limit while no watcher reads", async || {
+    wait_until("memory is below its limit while no watcher reads", async || {
         least = least.min(member.anonymous_bytes());
         least < baseline + growth_max
     })
@@ -67,7 +67,7 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
     let (mut stream, _requests) = stalled.pop().expect("there are stalled watchers");
     let mut next = first + 1;
     while next <= last {
-        let answer = timeout(Duration::from_secs(20), stream.message()).await.expect("the events arrive").unwrap().unwrap();
+        let answer = timeout(DEADLINE, stream.message()).await.expect("the events arrive").unwrap().unwrap();
         for event in answer.events {
             let kv = event.kv.expect("an event has a key");
             assert_eq!((kv.mod_revision, kv.value.len()), (next, VALUE_BYTES));

@@ -18,9 +18,8 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
 use tokio::{net::TcpStream, time::timeout};
 
-use crate::common::{Cluster, put, range_all, wait_until};
+use crate::common::{Cluster, DEADLINE, put, range_all, wait_until};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 /// Memory that the server may need for other purposes, also in a debug build.
 const SLACK_BYTES: u64 = 100 * MIB;
@@ -86,7 +85,7 @@ async fn unread_responses_use_bounded_memory() {
     let mut slowest = Duration::ZERO;
     let is_closed = || member.log_text().contains("it did not read its responses");
     while !is_closed() {
-        assert!(began.elapsed() < TIMEOUT, "no connection was closed");
+        assert!(began.elapsed() < DEADLINE, "no connection was closed");
         let asked = Instant::now();
         put(&mut c, "small", "write").await;
         slowest = slowest.max(asked.elapsed());
@@ -97,11 +96,11 @@ async fn unread_responses_use_bounded_memory() {
     assert!(peak < baseline + CAPACITY_BYTES + SLACK_BYTES, "{peak} bytes instead of {baseline}");
 
     // A client that reads still gets all keys.
-    let all = timeout(TIMEOUT, range_all(&mut c)).await.expect("the read succeeds").unwrap();
+    let all = timeout(DEADLINE, range_all(&mut c)).await.expect("the read succeeds").unwrap();
     assert_eq!(all.kvs.len(), KEYS + 1);
-    assert!(began.elapsed() < TIMEOUT);
+    assert!(began.elapsed() < DEADLINE);
     drop(unread);
-    wait_until(TIMEOUT, "memory is released", async || member.anonymous_bytes() < baseline + SLACK_BYTES).await;
+    wait_until("memory is released", async || member.anonymous_bytes() < baseline + SLACK_BYTES).await;
 }
 
 /// Regression: 200 unread ranges of 300 MB took 4.7 GB. These are the numbers with
@@ -136,7 +135,7 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
     let (mut slowest, mut slowest_list) = (Duration::ZERO, Duration::ZERO);
     let began = Instant::now();
     while !answers.is_empty() {
-        assert!(began.elapsed() < TIMEOUT, "{} reads have no answer", answers.len());
+        assert!(began.elapsed() < DEADLINE, "{} reads have no answer", answers.len());
         while let Some(Some(answer)) = answers.next().now_or_never() {
             // An error means that the server has closed the connection.
             if let Ok(answer) = answer {
@@ -149,7 +148,7 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
         slowest = slowest.max(asked.elapsed());
         let asked = Instant::now();
         let list = RangeRequest { key: "pods/".into(), range_end: "pods0".into(), ..Default::default() };
-        assert_eq!(timeout(TIMEOUT, c.kv.range(list)).await.expect("a list is answered").unwrap().into_inner().kvs.len(), PODS);
+        assert_eq!(timeout(DEADLINE, c.kv.range(list)).await.expect("a list is answered").unwrap().into_inner().kvs.len(), PODS);
         slowest_list = slowest_list.max(asked.elapsed());
         peak = peak.max(member.anonymous_bytes());
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -161,7 +160,7 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
     );
     assert!(peak < MEMORY_BYTES_MAX, "{peak} bytes of memory");
     let all = RangeRequest { key: "big/".into(), range_end: "big0".into(), ..Default::default() };
-    let all = timeout(TIMEOUT, c.kv.range(all)).await.expect("a large range is answered").unwrap().into_inner();
+    let all = timeout(DEADLINE, c.kv.range(all)).await.expect("a large range is answered").unwrap().into_inner();
     assert_eq!(all.kvs.len(), answer_mib);
 }
 
@@ -181,7 +180,7 @@ async fn idle_member_releases_memory_of_large_responses() {
     let reads = readers.into_iter().map(|clients| async { range_all(&mut clients.await).await.unwrap().kvs.len() });
     let read: Vec<usize> = reads.collect::<FuturesUnordered<_>>().collect().await;
     assert_eq!(read, [KEYS; READERS]);
-    wait_until(TIMEOUT, "memory is released", async || member.anonymous_bytes() < baseline + KEYS as u64 * MIB).await;
+    wait_until("memory is released", async || member.anonymous_bytes() < baseline + KEYS as u64 * MIB).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -211,7 +210,7 @@ async fn unfinished_requests_use_bounded_memory() {
     }
     let mut peak = 0;
     for _ in 0..REQUESTS - FIT {
-        let (at, answer) = timeout(TIMEOUT, answers.next()).await.expect("the oldest requests are refused").unwrap();
+        let (at, answer) = timeout(DEADLINE, answers.next()).await.expect("the oldest requests are refused").unwrap();
         let answer = answer.unwrap();
         assert_eq!(answer.headers()["grpc-status"], "8");
         let text = answer.headers()["grpc-message"].to_str().unwrap();
@@ -227,7 +226,7 @@ async fn unfinished_requests_use_bounded_memory() {
     for body in bodies.values_mut() {
         body.send_data(whole.slice(whole.len() - 1..), true).unwrap();
     }
-    while let Some((_, answer)) = timeout(TIMEOUT, answers.next()).await.expect("the remaining requests are answered") {
+    while let Some((_, answer)) = timeout(DEADLINE, answers.next()).await.expect("the remaining requests are answered") {
         let answer = answer.unwrap();
         assert!(!answer.headers().contains_key("grpc-status"), "{:?}", answer.headers());
     }
@@ -263,6 +262,6 @@ async fn burst_of_lease_renewals_is_answered_completely() {
         assert_eq!(answers.trailers().await.unwrap().unwrap()["grpc-status"], "0");
         (bytes, one)
     };
-    let (bytes, one) = timeout(TIMEOUT, answered).await.expect("all responses arrive in time");
+    let (bytes, one) = timeout(DEADLINE, answered).await.expect("all responses arrive in time");
     assert_eq!(bytes, RENEWALS * one);
 }

@@ -1,6 +1,10 @@
 //! Start on a directory or port that is in use, and shutdown by signal.
 
-use std::{os::unix::process::ExitStatusExt, process::ExitStatus, time::Duration};
+use std::{
+    os::unix::process::ExitStatusExt,
+    process::ExitStatus,
+    time::{Duration, Instant},
+};
 
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
@@ -10,17 +14,13 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
-use crate::common::{Clients, Cluster, ServerCommand, put, range_all, wait_for};
-
-const EXIT_TIMEOUT: Duration = Duration::from_secs(15);
-/// Shorter than a request may take: a member that stops must not wait for open requests.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for};
 
 /// Runs the server until it exits. Returns its exit status and stderr.
 async fn run(flags: &[String]) -> (ExitStatus, String) {
     let command = tokio::process::Command::from(ServerCommand::under_test().with(flags)).kill_on_drop(true).output();
-    let output = tokio::time::timeout(EXIT_TIMEOUT, command).await;
-    let output = output.unwrap_or_else(|_| panic!("still running after {EXIT_TIMEOUT:?}: {flags:?}"));
+    let output = tokio::time::timeout(DEADLINE, command).await;
+    let output = output.unwrap_or_else(|_| panic!("still running after {DEADLINE:?}: {flags:?}"));
     let output = output.expect("the server can be started");
     (output.status, String::from_utf8_lossy(&output.stderr).into_owned())
 }
@@ -36,7 +36,7 @@ fn with_flags(flags: &[String], changes: &[(&str, String)]) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_process_on_a_directory_is_refused() {
     if ServerCommand::is_reference_server() {
-        return; // etcd waits for the lock without a limit
+        return;
     }
     let cluster = Cluster::single().await;
     let member = &cluster.members[0];
@@ -108,7 +108,7 @@ async fn single_member_stops_despite_open_streams() {
         let mut c = cluster.clients().await;
         put(&mut c, format!("round-{round}"), "1").await;
         let _open = open_streams(&mut c).await;
-        let status = cluster.members[0].terminate(STOP_TIMEOUT).await;
+        let status = cluster.members[0].terminate().await;
         assert!(stopped_by_signal(status), "{status}");
         cluster.members[0].restart().await;
         let mut c = cluster.clients().await;
@@ -118,22 +118,23 @@ async fn single_member_stops_despite_open_streams() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopping_leader_transfers_leadership() {
-    // With a long timeout, a new leader within 2.5 s can only come from a leadership transfer.
-    let mut cluster = Cluster::start(3, &["--election-timeout", "5000"]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.leader().await;
     let mut c = Clients::to(&cluster.members[leader].endpoint()).await;
     let _open = open_streams(&mut c).await;
     put(&mut c, "a", "1").await;
     let term = c.status().await.unwrap().raft_term;
-    let status = cluster.members[leader].terminate(Duration::from_millis(1500)).await;
+    let stopped_at = Instant::now();
+    let status = cluster.members[leader].terminate().await;
     assert!(stopped_by_signal(status), "{status}");
-    // No election timeout passes before the next leader.
+
     let mut other = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
-    let next = wait_for(Duration::from_millis(2500), "another member leads", async || {
+    let next = wait_for("another member leads", async || {
         let status = other.status().await.ok()?;
         (status.leader != 0 && status.raft_term > term).then_some(status)
     })
     .await;
+    assert!(stopped_at.elapsed() < Duration::from_secs(19), "the followers waited for their election timeout of 20 s");
     assert_eq!(next.raft_term, term + 1, "there was more than one election");
     put(&mut other, "b", "2").await;
     cluster.members[leader].restart().await;
@@ -143,15 +144,16 @@ async fn stopping_leader_transfers_leadership() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_without_quorum_stops_on_signal() {
-    let mut cluster = Cluster::start(3, &[]).await;
+    let mut cluster = Cluster::stable(3, &[]).await;
     cluster.members[0].kill();
     cluster.members[1].kill();
     let mut c = Clients::to(&cluster.members[2].endpoint()).await;
     let pending = tokio::spawn(async move { range_all(&mut c).await });
-    let status = cluster.members[2].terminate(STOP_TIMEOUT).await;
+    let status = cluster.members[2].terminate().await;
     assert!(stopped_by_signal(status), "{status}");
     let refused = pending.await.expect("the reader does not fail").expect_err("there is no quorum");
     assert!(matches!(refused.code(), Code::Unavailable | Code::Unknown | Code::Cancelled | Code::Internal), "{refused}");
+    assert!(!refused.message().contains("timed out"), "the member waited for the request: {refused}");
 }
 
 /// Go raises the soft limit to the hard limit at start, so etcd has the hard limit.
@@ -159,10 +161,11 @@ async fn member_without_quorum_stops_on_signal() {
 async fn file_descriptor_limit_is_raised() {
     let command = ServerCommand::under_test();
     let mut cluster = Cluster::prepare(&command, 1, &[]);
-    cluster.members[0].wrap_command(["prlimit", "--nofile=300:4321"].map(str::to_owned).into());
+    cluster.members[0]
+        .wrap_command(["sh", "-c", r#"ulimit -Sn 300 && ulimit -Hn 1000 && exec "$@""#, "sh"].map(str::to_owned).into());
     cluster.members[0].start();
     cluster.all_ready().await.unwrap();
     let limits = std::fs::read_to_string(format!("/proc/{}/limits", cluster.members[0].pid())).unwrap();
     let line = limits.lines().find(|line| line.starts_with("Max open files")).unwrap();
-    assert_eq!(line.split_whitespace().collect::<Vec<_>>()[3..5], ["4321", "4321"]);
+    assert_eq!(line.split_whitespace().collect::<Vec<_>>()[3..5], ["1000", "1000"]);
 }

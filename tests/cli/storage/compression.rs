@@ -1,7 +1,9 @@
 //! Compression and defragmentation make the file smaller, and change nothing that clients see.
 
-use super::{WITHIN, compact_all, put_op, run, txn};
-use crate::common::{Clients, Cluster, range_all};
+use crate::common::{
+    Clients, Cluster, range_all,
+    storage::{compact_all, put_op, run, txn},
+};
 
 async fn write_objects(clients: &mut Clients, batches: std::ops::Range<usize>) {
     let template: Vec<_> = (0..80).map(|field| format!("field{}: {}", field * 7919, field * field)).collect();
@@ -30,7 +32,7 @@ async fn compressed_member_answers_like_a_plain_one() {
 
         let offline = format!("defrag --data-dir={}", cluster.members[0].data_dir.display());
         assert!(run(&cluster, &offline).await.unwrap_err().contains("used by another process"));
-        cluster.members[0].terminate(WITHIN).await;
+        cluster.members[0].terminate().await;
         run(&cluster, &offline).await.unwrap();
         cluster.members[0].restart().await;
         let mut clients = cluster.clients().await;

@@ -2,8 +2,10 @@
 
 use serde_json::Value;
 
-use super::{WITHIN, compact_all, delete_op, put_op, run, txn};
-use crate::common::{Cluster, put, range_all};
+use crate::common::{
+    Cluster, put, range_all,
+    storage::{compact_all, delete_op, put_op, run, txn},
+};
 
 #[tokio::test]
 async fn du_counts_keys_and_versions_by_path() {
@@ -70,7 +72,7 @@ async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
     write().await;
     cluster.members[0].kill();
     cluster.members[0].restart().await;
-    cluster.members[0].terminate(WITHIN).await;
+    cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
     let kvs = range_all(&mut cluster.clients().await).await.unwrap().kvs;
     let quota: Value = serde_json::from_str(&run(&cluster, "quota list -o ndjson").await.unwrap()).unwrap();

@@ -1,14 +1,11 @@
 //! The storage quota in etcd's way: a full member refuses writes until an operator has made space.
 
-use std::time::Duration;
-
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
     alarm_request::AlarmAction, request_op::Request,
 };
 
-use super::NO_SPACE;
-use crate::common::{Clients, Cluster, header_revision, wait_until};
+use crate::common::{Clients, Cluster, header_revision, storage::NO_SPACE, wait_until};
 
 const QUOTA_BYTES: i64 = 1 << 20;
 const VALUE_BYTES: usize = 64 << 10;
@@ -37,7 +34,7 @@ async fn member_is_writable_after_all_keys_were_deleted() {
         RequestOp { request: Some(Request::RequestPut(PutRequest { key, ..Default::default() })) }
     };
     let mut batches = 0..;
-    wait_until(Duration::from_secs(60), "the quota is reached", async || {
+    wait_until("the quota is reached", async || {
         let batch = batches.next().unwrap();
         let txn = TxnRequest { success: (0..100).map(|at| put(batch, at)).collect(), ..Default::default() };
         c.kv.txn(txn).await.is_err_and(|status| status.message() == NO_SPACE)
@@ -55,13 +52,13 @@ async fn full_member_accepts_writes_after_compaction() {
     let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={QUOTA_BYTES}"), "--auto-disarm-nospace=false"]).await;
     let mut c = cluster.clients().await;
     assert_eq!(try_put(&mut c).await, Ok(()));
-    wait_until(Duration::from_secs(60), "the quota is reached", async || match try_put(&mut c).await {
+    wait_until("the quota is reached", async || match try_put(&mut c).await {
         Ok(()) => false,
         Err(text) => text == NO_SPACE,
     })
     .await;
     let mut in_use = 0;
-    wait_until(Duration::from_secs(60), "the values are on disk", async || {
+    wait_until("the values are on disk", async || {
         in_use = c.status().await.unwrap().db_size_in_use;
         in_use >= QUOTA_BYTES - 4 * VALUE_BYTES as i64
     })

@@ -2,11 +2,14 @@
 
 use std::{fs, os::unix::fs::FileExt, path::Path};
 
-use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest};
+use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest, RangeRequest};
 
-use super::{WITHIN, alarms, compact_all, put_op, run, txn};
 use crate::{
-    common::{Clients, Cluster, put, range_all, wait_for, wait_until},
+    common::{
+        Clients, Cluster, put, range_all,
+        storage::{alarms, compact_all, put_op, run, txn},
+        wait_for, wait_until,
+    },
     lifecycle::corruption::corrupt_value,
 };
 
@@ -32,18 +35,16 @@ async fn member_id(cluster: &Cluster, at: usize) -> u64 {
 /// Waits until a member serves again. Its first answer must be right.
 async fn assert_healed(cluster: &Cluster, at: usize) {
     let read = async || range_all(&mut Clients::try_to(&cluster.members[at].endpoint()).await?).await.ok();
-    assert_eq!(wait_for(WITHIN, "the member serves again", read).await.kvs[0].value, VALUE);
+    assert_eq!(wait_for("the member serves again", read).await.kvs[0].value, VALUE);
 }
 
 async fn repair_after_alarm(cluster: &Cluster, at: usize, id: u64) {
     let mut other = Clients::to(&cluster.members[(at + 1) % 3].endpoint()).await;
-    let raised = wait_for(WITHIN, "an alarm", async || alarms(&mut other).await.filter(|raised| !raised.is_empty())).await;
+    let raised = wait_for("an alarm", async || alarms(&mut other).await.filter(|raised| !raised.is_empty())).await;
     assert_eq!(raised, [(AlarmType::Corrupt, id)]);
-    wait_until(WITHIN, "the member is excluded", async || {
-        cluster.members[at].log_text().contains("serves nothing until it is repaired")
-    })
-    .await;
-    wait_until(WITHIN, "the others have a leader", async || txn(&mut other, [put_op("later", "")]).await.is_ok()).await;
+    wait_until("the member is excluded", async || cluster.members[at].log_text().contains("serves nothing until it is repaired"))
+        .await;
+    wait_until("the others have a leader", async || txn(&mut other, [put_op("later", "")]).await.is_ok()).await;
     let second = format!("member repair {}", cluster.members[(at + 1) % 3].name);
     assert!(run(cluster, &second).await.unwrap_err().contains("needs a quorum"));
     assert_eq!(run(cluster, &format!("member repair {id:x}")).await, Ok(format!("Member {id:x} is repaired\n")));
@@ -65,9 +66,8 @@ async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
 async fn flipped_bit_in_the_log_is_repaired_automatically() {
     let mut cluster = Cluster::start(3, &[OFTEN, "--auto-repair"]).await;
     put(&mut cluster.clients().await, "key", VALUE).await;
-    wait_until(WITHIN, "the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("log"), VALUE.as_bytes()))
-        .await;
-    wait_until(WITHIN, "a repair", async || cluster.members[1].log_text().contains("this member is repaired")).await;
+    wait_until("the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("log"), VALUE.as_bytes())).await;
+    wait_until("a repair", async || cluster.members[1].log_text().contains("this member is repaired")).await;
     assert_healed(&cluster, 1).await;
     // It counts for the quorum again.
     cluster.members[0].kill();
@@ -80,7 +80,7 @@ async fn different_data_with_valid_checksums_is_found_after_a_compaction() {
     let (id, mut clients) = (member_id(&cluster, 0).await, cluster.clients().await);
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
-    cluster.members[0].terminate(WITHIN).await;
+    cluster.members[0].terminate().await;
     corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
     cluster.members[0].restart().await;
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
@@ -92,13 +92,18 @@ async fn different_data_with_valid_checksums_is_found_after_a_compaction() {
 /// Regression: the search passed the damaged row of the index, and the key seemed not to exist.
 #[tokio::test]
 async fn damaged_key_in_the_index_is_an_error() {
-    let cluster = Cluster::start(1, &["--feature-gates=CompactHashCheck=false"]).await;
+    let mut cluster = Cluster::start(1, &["--feature-gates=CompactHashCheck=false"]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
     assert!(flip_bit(&cluster.members[0].data_dir.join("state"), b"key\0\x01"));
-    let error = run(&cluster, "get key").await.unwrap_err();
-    assert!(error.contains("damaged row in table index"), "{error}");
+    // The read that finds the damage also stops the member, which may close the connection first. So
+    // only the log is sure to have the reason.
+    clients.kv.range(RangeRequest { key: "key".into(), ..Default::default() }).await.unwrap_err();
+    let member = &mut cluster.members[0];
+    assert!(!wait_for("the member stops", async || member.exited()).await.success());
+    let is_report = |line: &str| line.contains("read failed") && line.contains("damaged row in table index");
+    assert!(member.log_text().lines().any(is_report));
 }
 
 /// Regression: the repair copied wrong data, which then outvoted the last right copy.
@@ -106,10 +111,10 @@ async fn damaged_key_in_the_index_is_an_error() {
 async fn repair_is_not_served_while_the_other_members_differ() {
     let mut cluster = Cluster::start(3, &["--feature-gates=CompactHashCheck=false"]).await;
     put(&mut cluster.clients().await, "key", VALUE).await;
-    cluster.members[0].terminate(WITHIN).await;
+    cluster.members[0].terminate().await;
     corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
     cluster.members[0].restart().await;
-    cluster.members[2].terminate(WITHIN).await;
+    cluster.members[2].terminate().await;
     fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair"]);
     cluster.members[2].start();
@@ -120,7 +125,7 @@ async fn repair_is_not_served_while_the_other_members_differ() {
 #[tokio::test]
 async fn repair_ignores_force_new_cluster() {
     let mut cluster = Cluster::start(3, &[]).await;
-    cluster.members[2].terminate(WITHIN).await;
+    cluster.members[2].terminate().await;
     fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair", "--force-new-cluster"]);
     cluster.members[2].restart().await;
@@ -136,6 +141,6 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
     put(&mut clients, "key", VALUE).await;
     put(&mut clients, "next", "").await;
     assert!(flip_bit(&cluster.members[0].data_dir.join("log"), VALUE.as_bytes()));
-    wait_until(WITHIN, "an error", async || cluster.members[0].log_text().contains("the quorum needs it")).await;
+    wait_until("an error", async || cluster.members[0].log_text().contains("the quorum needs it")).await;
     put(&mut clients, "last", "").await;
 }

@@ -1,10 +1,7 @@
 //! Users identified by the common name of their certificate, with `--client-cert-auth` and without
 //! a token.
 
-use std::time::Duration;
-
 use quorate_proto::{
-    authpb::permission::Type,
     etcdserverpb::{
         AuthUserGetRequest, AuthUserListRequest, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
         LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RequestOp, TxnRequest, WatchCreateRequest,
@@ -15,77 +12,14 @@ use quorate_proto::{
 };
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Request, Streaming, transport::Channel};
+use tonic::{Code, Request, Streaming};
 
-use super::{ClientTls, ClientTlsSettings, IdentityFiles, Kit, Leaf, dial, quorate, run, stdout};
-use crate::{
-    auth::{self, BAD_TOKEN, DENIED, NO_USER, log_in, put, range, refused, with_token},
-    clients::programs,
-    common::{Clients, Cluster},
+use crate::common::{
+    Clients, DEADLINE,
+    auth::{BAD_TOKEN, DENIED, NO_USER, log_in, put, range, refused, with_token},
+    certificate_users::{ROOT_LEASE, World},
+    command::{output, stdout},
 };
-
-const TIMEOUT: Duration = Duration::from_secs(30);
-/// A lease with a key that only root may write.
-const ROOT_LEASE: i64 = 4711;
-
-/// A server with authentication, and client certificates for these names:
-///
-/// | name | user |
-/// |---|---|
-/// | root | has all permissions |
-/// | alice | may read and write keys that start with `app/` |
-/// | dave | the same, without a password |
-/// | bob | has no roles |
-/// | stranger | does not exist |
-/// | nameless | the certificate has no common name |
-struct World {
-    kit: Kit,
-    cluster: Cluster,
-}
-
-impl World {
-    async fn new(flags: &[String]) -> Self {
-        let kit = Kit::new();
-        for (serial, name) in (20..).zip(["root", "alice", "bob", "dave", "stranger"]) {
-            kit.put(name, &Leaf { common_name: name, names: &[], serial, ..Leaf::default() });
-        }
-        kit.put("nameless", &Leaf { common_name: "", names: &["nameless.example"], serial: 30, ..Leaf::default() });
-        let flags = [&["--bcrypt-cost=4".to_owned()], flags].concat();
-        let world = Self { cluster: kit.serve(&flags).await, kit };
-        auth::enable(&mut world.clients("alice").await, &[(Type::Readwrite, "app/", "app0")]).await;
-        world
-    }
-
-    async fn channel(&self, name: &str) -> Channel {
-        let identity = IdentityFiles { cert: self.kit.path(&format!("{name}.pem")), key: self.kit.path(&format!("{name}.key")) };
-        let settings = ClientTlsSettings { identity: Some(identity), ca: Some(self.kit.path("ca.pem")), ..Default::default() };
-        dial(&self.cluster.members[0].endpoint(), &ClientTls::new(&settings).unwrap().into()).await.unwrap()
-    }
-
-    async fn clients(&self, name: &str) -> Clients {
-        Clients::over(self.channel(name).await)
-    }
-
-    /// Builds a `quorate` command with the certificate of `name`.
-    fn command(&self, name: &str, args: &[&str]) -> tokio::process::Command {
-        let mut command = quorate(args);
-        command.arg(format!("--endpoints=https://{}", self.cluster.members[0].endpoint()));
-        command.arg(format!("--cacert={}", self.kit.text("ca.pem")));
-        command.arg(format!("--cert={}", self.kit.text(&format!("{name}.pem"))));
-        command.arg(format!("--key={}", self.kit.text(&format!("{name}.key"))));
-        command
-    }
-
-    /// Creates root's lease and the user dave, as root by certificate.
-    async fn create_fixtures(&self) {
-        let mut root = self.clients("root").await;
-        root.lease.lease_grant(LeaseGrantRequest { id: ROOT_LEASE, ttl: 600 }).await.unwrap();
-        root.kv.put(PutRequest { lease: ROOT_LEASE, ..put("other/leased") }).await.unwrap();
-        let made = stdout(&mut self.command("root", &["user", "add", "dave", "--no-password"])).await;
-        assert_eq!(made, "User dave created\n");
-        stdout(&mut self.command("root", &["user", "grant-role", "dave", "r"])).await;
-    }
-}
 
 /// Opens a watch and returns its first response.
 async fn watch(clients: &mut Clients, key: &str) -> (mpsc::Sender<WatchRequest>, Streaming<WatchResponse>, WatchResponse) {
@@ -93,14 +27,14 @@ async fn watch(clients: &mut Clients, key: &str) -> (mpsc::Sender<WatchRequest>,
     let (sender, requests) = mpsc::channel(1);
     sender.send(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }).await.unwrap();
     let mut answers = clients.watch.watch(ReceiverStream::new(requests)).await.unwrap().into_inner();
-    let first = timeout(TIMEOUT, answers.message()).await.unwrap().unwrap().unwrap();
+    let first = timeout(DEADLINE, answers.message()).await.unwrap().unwrap().unwrap();
     (sender, answers, first)
 }
 
 /// Renews a lease and returns its time to live.
 async fn renew(clients: &mut Clients, id: i64) -> Result<i64, tonic::Status> {
     let mut answers = clients.lease.lease_keep_alive(tokio_stream::iter([LeaseKeepAliveRequest { id }])).await?.into_inner();
-    Ok(timeout(TIMEOUT, answers.message()).await.unwrap()?.expect("an answer").ttl)
+    Ok(timeout(DEADLINE, answers.message()).await.unwrap()?.expect("an answer").ttl)
 }
 
 fn either(first: &str, second: &str) -> TxnRequest {
@@ -117,7 +51,7 @@ async fn certificate_common_name_is_the_user() {
         let (_open, mut events, created) = watch(&mut clients, "app/a").await;
         assert!(created.created && !created.canceled, "{created:?}");
         clients.kv.put(put("app/a")).await.unwrap();
-        let event = timeout(TIMEOUT, events.message()).await.unwrap().unwrap().unwrap();
+        let event = timeout(DEADLINE, events.message()).await.unwrap().unwrap().unwrap();
         assert_eq!(event.events.len(), 1, "{name}");
         assert_eq!(clients.kv.range(range("app/", "app0")).await.unwrap().into_inner().count, 1);
         clients.kv.txn(either("app/a", "app/b")).await.unwrap();
@@ -160,7 +94,7 @@ async fn certificate_common_name_is_the_user() {
             .unwrap();
     }
     assert_eq!(stdout(&mut world.command("dave", &["put", "app/x", "v"])).await, "OK\n");
-    let denied = run(&mut world.command("dave", &["put", "other/x", "v"])).await;
+    let denied = output(&mut world.command("dave", &["put", "other/x", "v"])).await;
     assert_eq!(String::from_utf8_lossy(&denied.stderr), "Error: etcdserver: permission denied\n");
 }
 
@@ -254,16 +188,4 @@ async fn certificate_is_ignored_without_client_cert_auth() {
     assert_eq!(refused(clients.auth.user_list(AuthUserListRequest {}).await), NO_USER);
     let token = log_in(&mut clients, "root").await;
     clients.kv.put(with_token(&token, put("app/a"))).await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn go_client_authenticates_by_certificate() {
-    let world = World::new(&[]).await;
-    world.create_fixtures().await;
-    for (name, what) in [("alice", "alice"), ("dave", "alice"), ("root", "root"), ("stranger", "unknown"), ("nameless", "")] {
-        let mut program = programs::go().await;
-        let files = [world.kit.text("ca.pem"), world.kit.text(&format!("{name}.pem")), world.kit.text(&format!("{name}.key"))];
-        program.arg("named").arg(world.cluster.members[0].endpoint()).args(files).arg(what);
-        println!("{name}: {}", stdout(&mut program).await);
-    }
 }

@@ -1,11 +1,12 @@
 //! TLS between members.
 
-use std::time::Duration;
-
-use super::{Kit, Leaf};
-use crate::common::{Cluster, ServerCommand, put, range_all, wait_until};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::common::{
+    Cluster, ServerCommand,
+    command::stdout,
+    put, range_all,
+    tls::{Authority, Kit, Leaf, quorate},
+    wait_until,
+};
 
 /// Starts three members with TLS between them. `odd` gives one member a different certificate.
 fn prepare(kit: &Kit, odd: Option<(usize, &str)>, more: &[&str]) -> Cluster {
@@ -42,21 +43,21 @@ async fn members_replicate_over_tls_and_reload_certificates() {
 
     // All members get a new certificate from a new CA. A restarted member opens new connections
     // with it.
-    let next = super::Authority::new("next");
+    let next = Authority::new("next");
     kit.files().write("crl.pem", &format!("{}{}", kit.authority.revoke(&[]), next.revoke(&[])));
     kit.files().write("ca.pem", &format!("{}{}", kit.authority.pem, next.pem));
     kit.files().put("member", &next.issue(&Leaf { common_name: "member", serial: 33, ..Leaf::default() }));
-    wait_until(TIMEOUT, "all members use the new files", async || {
+    wait_until("all members use the new files", async || {
         cluster.members.iter().all(|member| member.log_text().contains("new TLS files are in use"))
     })
     .await;
     let follower = (cluster.leader().await + 1) % 3;
-    assert!(cluster.members[follower].terminate(TIMEOUT).await.success());
+    assert!(cluster.members[follower].terminate().await.success());
     cluster.members[follower].restart().await;
     put(&mut cluster.clients().await, "b", "2").await;
     for member in &cluster.members {
         let mut clients = crate::common::Clients::to(&member.endpoint()).await;
-        wait_until(TIMEOUT, "every member has both keys", async || {
+        wait_until("every member has both keys", async || {
             range_all(&mut clients).await.is_ok_and(|answer| answer.kvs.len() == 2)
         })
         .await;
@@ -109,7 +110,7 @@ async fn member_with_disallowed_certificate_is_rejected() {
         for member in &mut cluster.members[..2] {
             member.ready().await.unwrap_or_else(|text| panic!("{text}"));
         }
-        wait_until(TIMEOUT, what, async || {
+        wait_until(what, async || {
             let log = cluster.members[0].log_text();
             let has = |event: &str, reason: &str| log.lines().any(|line| line.contains(event) && line.contains(reason));
             has("rejected connection on peer endpoint", of_caller) && has("TLS handshake with a peer failed", of_called)
@@ -143,9 +144,9 @@ async fn discovery_works_over_tls() {
     let kit = Kit::new();
     let service = kit.serve(&[]).await;
     let endpoint = format!("https://{}", service.members[0].endpoint());
-    let mut new = super::quorate(&["discovery", "new", "--size=2", "--token=blue"]);
+    let mut new = quorate(&["discovery", "new", "--size=2", "--token=blue"]);
     new.arg(format!("--endpoints={endpoint}")).args(kit.client_flags());
-    super::stdout(&mut new).await;
+    stdout(&mut new).await;
     let flags = [
         "--discovery-token=blue".to_owned(),
         format!("--discovery-endpoints={endpoint}"),

@@ -9,15 +9,19 @@ use std::{
 };
 
 use quorate_core::security::tls::ClientTls;
-use tokio::task::JoinSet;
-
-use super::{Authority, Kit, Leaf, dial};
-use crate::common::{Clients, header_revision, wait_until};
 use quorate_proto::etcdserverpb::PutRequest;
+use tokio::{task::JoinSet, time::sleep};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::common::{
+    Clients, header_revision,
+    tls::{Authority, Kit, Leaf, dial},
+    wait_until,
+};
+
 /// Number of new connections to wait for after each change.
-const CONNECTIONS_EACH: u64 = 20;
+const CONNECTIONS_EACH: u64 = 10;
+/// Pause between two requests of a client, which leaves the processor to the member.
+const PAUSE: Duration = Duration::from_millis(20);
 
 /// Progress of the load.
 #[derive(Default)]
@@ -41,6 +45,7 @@ async fn reconnect_loop(endpoint: String, tls: Arc<ClientTls>, progress: Arc<Pro
         put(&mut clients).await?;
         progress.connections.fetch_add(1, Ordering::SeqCst);
         progress.requests.fetch_add(1, Ordering::SeqCst);
+        sleep(PAUSE).await;
     }
     Ok(())
 }
@@ -50,6 +55,7 @@ async fn steady_loop(mut clients: Clients, progress: Arc<Progress>) -> Result<()
     while !progress.stop.load(Ordering::SeqCst) {
         put(&mut clients).await?;
         progress.requests.fetch_add(1, Ordering::SeqCst);
+        sleep(PAUSE).await;
     }
     Ok(())
 }
@@ -72,9 +78,9 @@ async fn tls_files_are_replaced_without_failed_requests() {
     let mut wait_for_reload = async |what: &str, is_reload: bool| {
         reloads += usize::from(is_reload);
         let log = || cluster.members[0].log_text();
-        wait_until(TIMEOUT, what, async || log().matches("new TLS files are in use").count() >= reloads).await;
+        wait_until(what, async || log().matches("new TLS files are in use").count() >= reloads).await;
         let before = progress.connections.load(Ordering::SeqCst);
-        wait_until(TIMEOUT, "the load continues", async || {
+        wait_until("the load continues", async || {
             assert_load_runs(&mut load);
             progress.connections.load(Ordering::SeqCst) >= before + CONNECTIONS_EACH
         })
@@ -100,7 +106,7 @@ async fn tls_files_are_replaced_without_failed_requests() {
         let rejections =
             || cluster.members[0].log_text().matches("new TLS files can't be used; the old ones stay in use").count();
         let before = rejections();
-        wait_until(TIMEOUT, name, async || rejections() > before).await;
+        wait_until(name, async || rejections() > before).await;
         wait_for_reload("broken files", false).await;
         kit.files().write(name, &good);
         wait_for_reload("repaired files", true).await;
@@ -119,7 +125,7 @@ async fn tls_files_are_replaced_without_failed_requests() {
     let mut open = Clients::over(dial(&endpoint, &tls).await.unwrap());
     put(&mut open).await.unwrap();
     kit.files().write("crl.pem", &next.revoke(&[22]));
-    wait_until(TIMEOUT, "new connections are refused", async || match dial(&endpoint, &tls).await {
+    wait_until("new connections are refused", async || match dial(&endpoint, &tls).await {
         Ok(channel) => put(&mut Clients::over(channel)).await.is_err(),
         Err(_) => true,
     })

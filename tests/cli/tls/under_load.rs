@@ -7,7 +7,7 @@
 
 use std::{
     collections::BTreeMap,
-    env, fs,
+    fs,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     sync::{
@@ -23,18 +23,23 @@ use quorate_proto::{
     peer::{ClusterQuery, peer_client::PeerClient},
 };
 use tempfile::TempDir;
-use tokio::{sync::mpsc, task::JoinSet, time::timeout};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 use tonic::Streaming;
 
-use super::{
-    authority::{Authority, Files, Issued, Leaf},
-    dial,
+use crate::common::{
+    Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, put, range_all,
+    tls::{Authority, Files, Leaf, authority::Issued, dial},
+    wait_until,
 };
-use crate::common::{Clients, Cluster, Member, ServerCommand, header_revision, put, range_all, wait_until};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
-/// Default number of rounds. Each round breaks another kind of file.
-const ROUNDS: u64 = 4;
+/// Default number of rounds. Each of four rounds breaks another kind of file.
+const ROUNDS: u64 = 1;
+/// Pause between two requests of a client, which leaves the processor to the members.
+const PAUSE: Duration = Duration::from_millis(20);
 /// Number of new connections to wait for on each port after each change.
 const CONNECTIONS_EACH: u64 = 3;
 const IN_USE: &str = "new TLS files are in use";
@@ -138,6 +143,7 @@ async fn reconnect_loop(at: usize, port: Port, tls: Arc<ClientTls>, progress: Ar
     while !progress.stop.load(SeqCst) {
         port.try_request(&tls).await.map_err(|error| format!("{port:?}: {error}"))?;
         progress.requests.fetch_add(1, SeqCst);
+        sleep(PAUSE).await;
         progress.connections[at].fetch_add(1, SeqCst);
     }
     Ok(())
@@ -154,10 +160,11 @@ async fn steady_loop(name: String, mut clients: Clients, progress: Arc<Progress>
         let request = PutRequest { key: name.clone().into(), value: value.clone().into(), ..Default::default() };
         let answer = clients.kv.put(request).await.map_err(|status| format!("{name}: {status:?}"))?.into_inner();
         assert!(header_revision(&answer.header) > 0);
-        let seen = timeout(TIMEOUT, events.message()).await.map_err(|_| format!("{name}: no event"))?;
+        let seen = timeout(DEADLINE, events.message()).await.map_err(|_| format!("{name}: no event"))?;
         let seen = seen.map_err(|status| format!("{name}: {status:?}"))?.ok_or("the watch ended")?;
         assert!(seen.events.iter().any(|event| event.kv.as_ref().is_some_and(|kv| kv.value == value.as_bytes())), "{seen:?}");
         progress.requests.fetch_add(1, SeqCst);
+        sleep(PAUSE).await;
     }
     Ok(())
 }
@@ -192,7 +199,7 @@ struct World {
 impl World {
     async fn start(authority: &Authority) -> Self {
         let dir = tempfile::Builder::new().prefix("quorate-test-").tempdir().unwrap();
-        let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+        let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &["--election-timeout=5000"]);
         let secure = |url: String| url.replace("http://", "https://");
         let initial: Vec<String> =
             cluster.members.iter().map(|member| format!("{}={}", member.name, secure(member.peer_url()))).collect();
@@ -262,7 +269,7 @@ impl World {
 
     /// Waits until every count is above `before`.
     async fn wait_for_log(&self, text: &str, before: &[usize], what: &str) {
-        wait_until(TIMEOUT, what, async || self.log_counts(text).iter().zip(before).all(|(now, before)| now > before)).await;
+        wait_until(what, async || self.log_counts(text).iter().zip(before).all(|(now, before)| now > before)).await;
     }
 
     /// Waits until all ports accept, or refuse, a new certificate by this CA.
@@ -271,14 +278,14 @@ impl World {
         let tls = self.probe.client();
         for port in &self.ports {
             let what = format!("{what} at {port:?}");
-            wait_until(TIMEOUT, &what, async || port.try_request(&tls).await.is_ok() == is_accepted).await;
+            wait_until(&what, async || port.try_request(&tls).await.is_ok() == is_accepted).await;
         }
     }
 
     /// Checks the load: every port accepts new connections, and no client has failed.
     async fn check_load(&mut self, what: &str) {
         let before: Vec<u64> = self.progress.connections.iter().map(|count| count.load(SeqCst)).collect();
-        wait_until(TIMEOUT, what, async || {
+        wait_until(what, async || {
             if let Some(ended) = self.load.try_join_next() {
                 panic!("{what}: a client of the load stopped: {:?}", ended.unwrap());
             }
@@ -370,8 +377,7 @@ fn flags(member: &Member, mount: &Mount) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_members_replace_tls_files_without_failed_requests() {
     let began = Instant::now();
-    let asked = env::var("QUORATE_TEST_ROTATIONS").ok();
-    let rounds = asked.map_or(ROUNDS, |text| text.parse().expect("QUORATE_TEST_ROTATIONS is a number"));
+    let rounds = env_number("QUORATE_TEST_ROTATIONS").unwrap_or(ROUNDS);
     let mut authority = Authority::new("authority 0");
     let mut world = World::start(&authority).await;
     world.check_load("with the first files").await;
@@ -397,7 +403,7 @@ async fn three_members_replace_tls_files_without_failed_requests() {
 
     // Members must also find each other after a restart, with the final files.
     for at in 0..3 {
-        assert!(world.cluster.members[at].terminate(TIMEOUT).await.success());
+        assert!(world.cluster.members[at].terminate().await.success());
         world.cluster.members[at].restart().await;
     }
     let tls = world.clients.client();

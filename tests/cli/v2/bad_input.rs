@@ -6,8 +6,12 @@ use http::Request;
 use http_body_util::Empty;
 use tokio::{io::AsyncWriteExt, net::TcpStream, time::timeout};
 
-use super::{Client, FORM, WITHIN, children, event, read, send, summary};
-use crate::common::{Cluster, put, wait_until};
+use super::{Client, FORM, children, event, summary};
+use crate::common::{
+    Cluster, DEADLINE,
+    http::{read, send},
+    put, wait_until,
+};
 
 #[tokio::test]
 async fn errors_say_what_is_wrong() {
@@ -31,7 +35,7 @@ async fn errors_say_what_is_wrong() {
     let mut endless = TcpStream::connect(&client.endpoint).await.unwrap();
     endless.write_all(b"PUT /v2/keys/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 999999999999\r\n\r\n").await.unwrap();
     let writing = async { while endless.write_all(&[b'x'; 4096]).await.is_ok() {} };
-    timeout(WITHIN, writing).await.expect("the server closes the connection");
+    timeout(DEADLINE, writing).await.expect("the server closes the connection");
 }
 
 #[tokio::test]
@@ -59,7 +63,7 @@ async fn many_waits_are_served_and_released() {
         assert_eq!(summary(&event(wait).await), "set /a");
     }
     let released = async || read(client.send("GET", "/v2/stats/store", FORM, "").await).await.1["watchers"] == 0;
-    wait_until(WITHIN, "all waits have ended", released).await;
+    wait_until("all waits have ended", released).await;
 }
 
 #[tokio::test]

@@ -3,10 +3,10 @@
 use futures_util::future::join_all;
 use quorate_proto::etcdserverpb::MemberAddRequest;
 
-use super::{Client, FORM, WITHIN, children, event, read, summary};
+use super::{Client, FORM, children, event, summary};
 use crate::{
-    common::{Cluster, wait_until},
-    snapshots::{quorate, restored},
+    common::{Cluster, blocking::quorate, http::read, wait_until},
+    snapshots::restored,
 };
 
 #[tokio::test]
@@ -54,7 +54,7 @@ async fn backup_has_directories_events_and_times() {
     assert_eq!(summary(&restored.event_from("/", last + 1).await), "expire /short");
 
     let wait = restored.wait("/never", "").await;
-    let (status, body) = tokio::join!(copy.members[0].terminate(WITHIN), event(wait));
+    let (status, body) = tokio::join!(copy.members[0].terminate(), event(wait));
     assert_eq!(body, "", "a wait ends when its member stops: {status}");
 }
 
@@ -70,7 +70,7 @@ async fn learner_serves_only_local_reads() {
     learner.restart().await;
 
     let client = Client::of(&learner);
-    wait_until(WITHIN, "the learner has the data", async || client.get("/empty").await["node"]["dir"] == true).await;
+    wait_until("the learner has the data", async || client.get("/empty").await["node"]["dir"] == true).await;
     for (method, key) in [("PUT", "/a"), ("GET", "/empty?quorum=true")] {
         assert_eq!(client.ask(method, key, "").await.1["cause"], "etcdserver: rpc not supported for learner");
     }

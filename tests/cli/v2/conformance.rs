@@ -14,8 +14,8 @@ use regex::{Captures, Regex};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::{Client, FORM, WITHIN};
-use crate::common::Cluster;
+use super::{Client, FORM};
+use crate::common::{Cluster, DEADLINE};
 
 const RECORDING: &str = include_str!("../data/v2/etcd-3.4.23.jsonl");
 /// Time in which an open wait must stay silent.
@@ -133,7 +133,7 @@ async fn read_body(mut body: Incoming, recorded: &Value) -> String {
     let mut text = String::new();
     loop {
         let is_complete = recorded["open"] == true && text.lines().count() >= recorded["body"].as_array().unwrap().len();
-        match timeout(if is_complete { SILENT_FOR } else { WITHIN }, body.frame()).await {
+        match timeout(if is_complete { SILENT_FOR } else { DEADLINE }, body.frame()).await {
             Ok(Some(frame)) => text += str::from_utf8(&frame.unwrap().into_data().unwrap()).unwrap(),
             Err(elapsed) if !is_complete => panic!("{elapsed}: {recorded}"),
             _ => return text,

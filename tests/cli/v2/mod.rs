@@ -21,9 +21,9 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use serde_json::Value;
 
-use crate::{
-    common::Member,
-    gateway::{WITHIN, read, send},
+use crate::common::{
+    Member,
+    http::{read, send},
 };
 
 const FORM: &str = "application/x-www-form-urlencoded";

@@ -4,10 +4,7 @@ use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest};
 use serde_json::json;
 
 use super::{Client, children, event, summary};
-use crate::{
-    common::{Cluster, put, range_all},
-    gateway::call,
-};
+use crate::common::{Cluster, http::call, put, range_all};
 
 #[tokio::test]
 async fn v3_keys_form_a_tree() {

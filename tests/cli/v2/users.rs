@@ -5,11 +5,12 @@ use std::fs;
 use quorate_proto::{authpb::permission::Type, etcdserverpb::AuthRoleAddRequest};
 use serde_json::{Value, json};
 
-use super::{Client, FORM, WITHIN, children, event, summary};
-use crate::{
+use super::{Client, FORM, children, event, summary};
+use crate::common::{
+    Cluster,
     auth::{self, PASSWORD},
-    common::{Cluster, wait_until},
-    gateway::call,
+    http::call,
+    wait_until,
 };
 
 const GRANTS: [(Type, &str, &str); 3] =
@@ -106,12 +107,12 @@ async fn guessing_is_limited_and_writes_are_audited() {
     alice.put("/single", "value=secret").await;
     let guesser = alice.with_login("alice", "wrong");
     let guess = async || futures_util::future::join_all((0..20).map(|_| guesser.ask("GET", "/single", ""))).await;
-    wait_until(WITHIN, "guesses are limited", async || guess().await.iter().any(|(status, _)| *status == 429)).await;
+    wait_until("guesses are limited", async || guess().await.iter().any(|(status, _)| *status == 429)).await;
     assert_eq!(alice.ask("PUT", "/single", "prevValue=other").await.0, 412);
     assert_eq!(alice.ask("PUT", "/last", "").await.0, 401);
 
     let text = || fs::read_to_string(log.path()).unwrap();
-    wait_until(WITHIN, "the log is written", async || text().contains("/last") && text().ends_with('\n')).await;
+    wait_until("the log is written", async || text().contains("/last") && text().ends_with('\n')).await;
     let lines: Vec<Value> = text().lines().flat_map(serde_json::from_str).collect();
     let verdicts: Vec<_> = lines.iter().filter(|line| line["user"] == "alice").map(|line| &line["verdict"]).collect();
     assert_eq!(verdicts, ["ok", "Compare failed", auth::DENIED]);

@@ -1,0 +1,68 @@
+//! Requests and commands that fill, compact and inspect the storage.
+
+use std::env;
+
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
+};
+use tokio::{process::Command, time::timeout};
+use tonic::Status;
+
+use super::{Clients, Cluster, DEADLINE, header_revision};
+
+pub const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
+
+/// Runs `quorate` with these words. Returns its output, or its errors if it fails.
+pub async fn run(cluster: &Cluster, line: &str) -> Result<String, String> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    command
+        .args(line.split(' '))
+        .env("ETCDCTL_ENDPOINTS", cluster.endpoints().join(","))
+        .env("ETCDCTL_COMMAND_TIMEOUT", "1m")
+        .kill_on_drop(true);
+    let output = timeout(DEADLINE, command.output()).await.unwrap().unwrap();
+    if output.status.success() {
+        Ok(String::from_utf8(output.stdout).unwrap())
+    } else {
+        Err(String::from_utf8(output.stderr).unwrap())
+    }
+}
+
+pub fn put_op(key: impl Into<String>, value: impl Into<Vec<u8>>) -> Request {
+    Request::RequestPut(PutRequest { key: key.into().into(), value: value.into().into(), ..Default::default() })
+}
+
+pub fn delete_op(key: impl Into<String>) -> Request {
+    Request::RequestDeleteRange(DeleteRangeRequest { key: key.into().into(), ..Default::default() })
+}
+
+/// Runs a transaction and returns its revision.
+pub async fn txn(clients: &mut Clients, ops: impl IntoIterator<Item = Request>) -> Result<i64, Status> {
+    let success = ops.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
+    Ok(header_revision(&clients.kv.txn(TxnRequest { success, ..Default::default() }).await?.into_inner().header))
+}
+
+pub async fn compact_all(clients: &mut Clients) {
+    let revision = txn(clients, []).await.unwrap();
+    clients.kv.compact(CompactionRequest { revision, physical: true }).await.unwrap();
+}
+
+pub async fn alarms(clients: &mut Clients) -> Option<Vec<(AlarmType, u64)>> {
+    let raised = clients.maintenance.alarm(AlarmRequest::default()).await.ok()?.into_inner().alarms;
+    Some(raised.iter().map(|alarm| (alarm.alarm(), alarm.member_id)).collect())
+}
+
+pub async fn put_batch(clients: &mut Clients, batch: usize) -> bool {
+    let written = txn(clients, (0..100).map(|at| put_op(format!("{batch:04}/{at:02}"), [0; 700]))).await;
+    written.inspect_err(|status| assert_eq!(status.message(), NO_SPACE)).is_ok()
+}
+
+/// Returns the number of batches that fit.
+pub async fn fill(clients: &mut Clients) -> usize {
+    for batch in 0..2000 {
+        if !put_batch(clients, batch).await {
+            return batch;
+        }
+    }
+    panic!("no write was refused");
+}

@@ -1,0 +1,14 @@
+//! Tests with the programs of etcd 3.5.1: the server, `etcdctl` and `etcdutl`.
+
+mod commands;
+mod etcdctl;
+mod migration;
+
+use crate::{
+    common::{Cluster, ServerCommand},
+    programs,
+};
+
+async fn real_etcd() -> Cluster {
+    Cluster::start_with(&ServerCommand::from_line(programs::etcd().await.join("etcd").to_str().unwrap()), 1, &[]).await
+}

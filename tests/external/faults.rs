@@ -1,0 +1,58 @@
+//! Fault runs with full disks, which need a mount namespace, and with Go's client.
+
+use crate::{
+    common::{
+        Cluster, ServerCommand,
+        faults::{
+            disk::SmallDisks,
+            plan::Class,
+            run::{RunConfig, run},
+        },
+        storage::{self, compact_all, fill, put_batch, put_op, txn},
+        wait_until,
+    },
+    programs,
+};
+
+const ALL_FAULTS: &[Class] =
+    &[Class::Kill, Class::Kill, Class::Stop, Class::Pause, Class::FullDisk, Class::Partition, Class::Links];
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disks_are_full() {
+    run(RunConfig::new(3, &[Class::FullDisk])).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn three_members_survive_all_faults() {
+    run_with_go_client(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn five_members_survive_all_faults() {
+    run_with_go_client(5).await;
+}
+
+async fn run_with_go_client(size: usize) {
+    let porcupine = Some(programs::go_program("registers").await);
+    run(RunConfig { porcupine, ..RunConfig::new(size, ALL_FAULTS) }).await;
+}
+
+#[tokio::test]
+async fn full_disk_refuses_puts_until_keys_are_deleted() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &["--compression=false"]);
+    let disk = SmallDisks::mount(&[cluster.members[0].data_dir.clone()], 96);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    // Regression: the log was cut only after 256 entries, so large ones filled the disk permanently.
+    for _ in 0..100 {
+        txn(&mut clients, [put_op("large", vec![0; 1 << 20])]).await.unwrap();
+        compact_all(&mut clients).await;
+    }
+    let batches = fill(&mut clients).await;
+    assert!(batches > 300, "only {batches} batches fit");
+    assert!(storage::run(&cluster, "defrag").await.unwrap_err().contains("not enough disk space"));
+    storage::run(&cluster, &format!("del 0000 {:04}", batches / 2)).await.unwrap();
+    compact_all(&mut clients).await;
+    wait_until("there is space", async || put_batch(&mut clients, batches).await).await;
+}

@@ -1,0 +1,30 @@
+//! The second suite: tests that need other programs or privileges.
+//!
+//! `cargo test --test external` runs it. [`programs`] installs what it can under `target/`. If
+//! anything else is missing, the test fails and names the remedy.
+//!
+//! | module | needs |
+//! |---|---|
+//! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
+//! | `etcd` | Python; installs etcd with it |
+//! | `faults` | Go, and root or user namespaces |
+//! | `networks` | root, iproute2 and `/dev/net/tun` |
+//! | `prometheus` | Prometheus, or apt to download it |
+//! | `terminal` | `script` of util-linux |
+//! | `tls` | curl and openssl |
+//!
+//! The helpers and the environment variables are those of `tests/cli`.
+
+#![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests have their own deadlines, and may panic")]
+
+mod clients;
+#[path = "../cli/common/mod.rs"]
+#[expect(dead_code, unused_imports, reason = "each suite uses only a part of the helpers")]
+mod common;
+mod etcd;
+mod faults;
+mod networks;
+mod programs;
+mod prometheus;
+mod terminal;
+mod tls;

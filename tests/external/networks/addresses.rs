@@ -1,0 +1,73 @@
+//! Members that change their addresses while clients use the cluster.
+
+use std::process::Stdio;
+
+use quorate_proto::etcdserverpb::MoveLeaderRequest;
+use tokio::process::Command;
+
+use super::{
+    lab::{PEER_PORT, TestNetwork, address, endpoint, set_addresses},
+    scenario::Scenario,
+};
+use crate::common::{Clients, wait_for};
+
+const FLAGS: [&str; 2] = ["--heartbeat-interval=50", "--election-timeout=500"];
+
+/// Stops these members, and starts them again at new addresses with the same flags otherwise.
+fn change_addresses(scenario: &mut Scenario<'_>, members: &[usize], moves: &mut [u8; 3]) {
+    for &i in members {
+        scenario.cluster.members[i].kill();
+        moves[i] += 1;
+        scenario.network.change_address(i, moves[i]);
+    }
+    let hosts: Vec<_> = (0..3).map(|i| address(i, moves[i]).to_string()).collect();
+    for &i in members {
+        set_addresses(&mut scenario.cluster.members[i], i, moves[i], &hosts);
+        scenario.restart(i);
+    }
+}
+
+async fn update_urls(scenario: &Scenario<'_>, i: usize, moves: [u8; 3]) {
+    let urls = format!("--peer-urls=http://{}:{PEER_PORT}", address(i, moves[i]));
+    let id = format!("{:x}", scenario.ids[i]);
+    wait_for("the member's URLs are changed", async || {
+        let mut update = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        update.args(["member", "update", &id, &urls, &format!("--endpoints={}", endpoint(0))]);
+        let output = update.stdin(Stdio::null()).kill_on_drop(true).output().await.ok()?;
+        output.status.success().then_some(())
+    })
+    .await;
+}
+
+/// The two moved members are a majority, but the cluster knows only their old addresses. So they
+/// depend on the third member, which can only respond over connections that they open, to find each
+/// other.
+#[test]
+fn two_of_three_members_change_their_addresses() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let mut scenario = Scenario::start_by_address(&network, 3, &FLAGS).await;
+        let mut moves = [0; 3];
+        change_addresses(&mut scenario, &[1, 2], &mut moves);
+        // Without them there is no majority, and a busy machine starts them slowly.
+        for i in [1, 2] {
+            scenario.cluster.members[i].ready().await.unwrap_or_else(|text| panic!("{text}"));
+        }
+        scenario.step("m2 and m3 have moved", &[0, 1, 2]).await;
+        if scenario.leader().await == 0 {
+            let request = MoveLeaderRequest { target_id: scenario.ids[1] };
+            Clients::to(&endpoint(0)).await.maintenance.move_leader(request).await.unwrap();
+        }
+        scenario.step("a moved member leads", &[0, 1, 2]).await;
+        for i in [1, 2] {
+            update_urls(&scenario, i, moves).await;
+        }
+        scenario.step("the cluster knows the new URLs", &[0, 1, 2]).await;
+        for i in [0, 1, 2] {
+            change_addresses(&mut scenario, &[i], &mut moves);
+            scenario.step(&format!("m{} has moved", i + 1), &[0, 1, 2]).await;
+            update_urls(&scenario, i, moves).await;
+        }
+        scenario.finish().await;
+    });
+}

@@ -1,0 +1,219 @@
+//! A test network of Linux network namespaces: one for each member and one for the test.
+//!
+//! ```text
+//! member 0   10.77.0.1, for clients 10.77.1.1 ─┐
+//! member 1   10.77.0.2, for clients 10.77.1.2 ─┼─ router   10.77.0.254   the test, and a name server that responds
+//! member 2   10.77.0.3, for clients 10.77.1.3 ─┘           10.77.0.253   a name server that does not respond
+//! ```
+//!
+//! The [`router`] is in this process. Members can change their first address. Clients use the
+//! second one, which stays.
+
+use std::{
+    fs::{self, File},
+    io,
+    net::Ipv4Addr,
+    os::fd::AsFd,
+    panic,
+    process::Command,
+    sync::atomic::{AtomicU32, Ordering},
+    thread::{self, JoinHandle},
+};
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use tempfile::TempDir;
+
+use super::router::{self, Links, Rule};
+use crate::{
+    common::{Cluster, Member, ServerCommand},
+    programs::require,
+};
+
+pub const CLIENT_PORT: u16 = 2379;
+pub const PEER_PORT: u16 = 2380;
+pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
+pub const DEAD_NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
+
+/// The network namespaces. Dropping it removes them.
+pub struct TestNetwork {
+    name: String,
+    hosts: usize,
+    links: Links,
+    router: Vec<JoinHandle<()>>,
+    /// Directory of `resolv.conf`.
+    files: TempDir,
+}
+
+/// Runs an `ip` command.
+fn ip(arguments: &str) -> io::Result<()> {
+    let output = Command::new("ip").args(arguments.split_whitespace()).output()?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(io::Error::other(format!("ip {arguments}: {}", String::from_utf8_lossy(&output.stderr).trim())))
+}
+
+/// Returns the address at which the others reach a member, after a number of address changes.
+pub fn address(host: usize, moves: u8) -> Ipv4Addr {
+    Ipv4Addr::new(10, 77, 0, u8::try_from(host).unwrap() + 1 + 10 * moves)
+}
+
+/// Returns the address at which clients reach a member.
+fn client_address(host: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 77, 1, u8::try_from(host).unwrap() + 1)
+}
+
+/// Returns the index of the device for an address: 0 is the test's, 1 that of member 0.
+fn device_of(address: [u8; 4]) -> Option<usize> {
+    match address {
+        [10, 77, 0, 250..=255] => Some(0),
+        [10, 77, 0 | 1, last @ 1..=255] => Some(usize::from(last - 1) % 10 + 1),
+        _ => None,
+    }
+}
+
+/// Runs `work` in a network namespace.
+fn run_in<T: Send>(namespace: &str, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    let namespace = File::open(format!("/run/netns/{namespace}"))?;
+    let inside = || -> io::Result<T> {
+        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        Ok(work())
+    };
+    thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|panicked| panic::resume_unwind(panicked))
+}
+
+impl TestNetwork {
+    /// Creates a network for `hosts` members. Panics if this machine does not allow it.
+    pub fn new(hosts: usize) -> Self {
+        require("ip");
+        static NETWORKS: AtomicU32 = AtomicU32::new(0);
+        let name = format!("quorate-{}-{}", std::process::id(), NETWORKS.fetch_add(1, Ordering::Relaxed));
+        let files = tempfile::Builder::new().prefix("quorate-test-").tempdir().unwrap();
+        let mut network = Self { name, hosts, links: Links::default(), router: Vec::new(), files };
+        if let Err(error) = network.build() {
+            panic!("cannot create network namespaces: {error}; run as root, on a kernel with /dev/net/tun");
+        }
+        network
+    }
+
+    fn build(&mut self) -> io::Result<()> {
+        let mut devices = vec![Self::add_host(&self.hub(), &[NAME_SERVER, DEAD_NAME_SERVER])?];
+        for i in 0..self.hosts {
+            devices.push(Self::add_host(&self.host(i), &[address(i, 0), client_address(i)])?);
+        }
+        self.router = router::start(devices, &self.links, device_of);
+        self.set_name_servers(&[NAME_SERVER])
+    }
+
+    /// Creates a namespace with a device that has these addresses.
+    fn add_host(name: &str, addresses: &[Ipv4Addr]) -> io::Result<File> {
+        ip(&format!("netns add {name}"))?;
+        let device = run_in(name, router::create_device)??;
+        for address in addresses {
+            ip(&format!("-n {name} address add {address}/32 dev eth0"))?;
+        }
+        ip(&format!("-n {name} link set lo up"))?;
+        ip(&format!("-n {name} link set eth0 up"))?;
+        Self::set_route(name, addresses[0])?;
+        Ok(device)
+    }
+
+    /// Routes packets to other members. They come from `source`.
+    fn set_route(name: &str, source: Ipv4Addr) -> io::Result<()> {
+        ip(&format!("-n {name} route replace 10.77.0.0/16 dev eth0 src {source}"))
+    }
+
+    fn hub(&self) -> String {
+        format!("{}-hub", self.name)
+    }
+
+    fn host(&self, i: usize) -> String {
+        format!("{}-{i}", self.name)
+    }
+
+    /// Sets the name servers, in order, for members that start from now on.
+    pub fn set_name_servers(&self, servers: &[Ipv4Addr]) -> io::Result<()> {
+        let lines: Vec<_> = servers.iter().map(|server| format!("nameserver {server}")).collect();
+        fs::write(self.files.path().join("resolv.conf"), lines.join("\n") + "\n")
+    }
+
+    /// Replaces a member's address with the one after `moves` changes.
+    pub fn change_address(&self, i: usize, moves: u8) {
+        let host = self.host(i);
+        ip(&format!("-n {host} address add {}/32 dev eth0", address(i, moves))).unwrap();
+        Self::set_route(&host, address(i, moves)).unwrap();
+        ip(&format!("-n {host} address del {}/32 dev eth0", address(i, moves - 1))).unwrap();
+    }
+
+    /// Sets the rule for packets from one member to another, if `applies` to these two.
+    pub fn set_rule(&self, rule: Rule, applies: impl Fn(usize, usize) -> bool) {
+        for (from, to) in (0..self.hosts).flat_map(|from| (0..self.hosts).map(move |to| (from, to))) {
+            if from != to && applies(from, to) {
+                self.links.set(from + 1, to + 1, rule);
+            }
+        }
+    }
+
+    /// The bytes that other members have sent to this one since its links have a rule.
+    pub fn bytes_sent_to(&self, member: usize) -> usize {
+        self.links.offered_bytes(member + 1)
+    }
+
+    /// Removes all rules.
+    pub fn heal(&self) {
+        self.links.heal();
+    }
+
+    /// Creates a cluster whose members run in this network. None of them is started.
+    pub fn cluster(&self, flags: &[&str]) -> Cluster {
+        let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), self.hosts, flags);
+        let resolver = self.files.path().join("resolv.conf");
+        for (i, member) in cluster.members.iter_mut().enumerate() {
+            let script = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", resolver.display());
+            let words = ["ip", "netns", "exec", &self.host(i), "sh", "-c", &script, "sh"];
+            member.wrap_command(words.map(str::to_owned).to_vec());
+        }
+        cluster
+    }
+
+    /// Runs `work` with its connections in this network.
+    pub fn run<T: Send>(&self, work: impl AsyncFnOnce() -> T + Send) -> T {
+        let inside = || {
+            let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+            runtime.block_on(work())
+        };
+        run_in(&self.hub(), inside).unwrap()
+    }
+}
+
+impl Drop for TestNetwork {
+    fn drop(&mut self) {
+        // Deleting what was never created fails, which is harmless.
+        for name in (0..self.hosts).map(|i| self.host(i)).chain([self.hub()]) {
+            let _ = ip(&format!("-n {name} link delete eth0"));
+            let _ = ip(&format!("netns delete {name}"));
+        }
+        for thread in self.router.drain(..) {
+            // A panic was printed already.
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Sets a member's listen and advertised URLs, and the initial cluster from the host of each
+/// member.
+pub fn set_addresses(member: &mut Member, i: usize, moves: u8, hosts: &[String]) {
+    let list: Vec<_> = hosts.iter().enumerate().map(|(i, host)| format!("m{}=http://{host}:{PEER_PORT}", i + 1)).collect();
+    member.add_flags(&[
+        &format!("--listen-client-urls=http://{}", endpoint(i)),
+        &format!("--advertise-client-urls=http://{}", endpoint(i)),
+        &format!("--listen-peer-urls=http://{}:{PEER_PORT}", address(i, moves)),
+        &format!("--initial-advertise-peer-urls=http://{}:{PEER_PORT}", hosts[i]),
+        &format!("--initial-cluster={}", list.join(",")),
+    ]);
+}
+
+/// Returns the client endpoint of a member.
+pub fn endpoint(i: usize) -> String {
+    format!("{}:{CLIENT_PORT}", client_address(i))
+}

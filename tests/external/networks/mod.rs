@@ -1,0 +1,17 @@
+//! Clusters under difficult network conditions.
+//!
+//! | file | condition |
+//! |---|---|
+//! | `links` | slow links, lost packets, one-way firewalls, partitions |
+//! | `addresses` | changed addresses |
+//! | `names` | changed DNS answers, name servers that do not respond |
+//!
+//! The tests run in network namespaces ([`lab`]), under load ([`scenario`]). They need root,
+//! `/dev/net/tun` and iproute2. `QUORATE_TEST_NETWORK_SECS` sets how long each step lasts.
+
+mod addresses;
+mod lab;
+mod links;
+mod names;
+mod router;
+mod scenario;

@@ -1,0 +1,96 @@
+//! The interactive shell, in a pseudo-terminal.
+
+use super::Terminal;
+use crate::common::{Cluster, shell::run};
+
+async fn shell(cluster: &Cluster) -> Terminal {
+    let mut terminal = Terminal::start(cluster, 200, "exec quorate shell");
+    terminal.expect("quorate> ").await;
+    terminal
+}
+
+/// Types a line, and returns the output before the next prompt.
+async fn enter(terminal: &mut Terminal, keys: &str) -> String {
+    terminal.press(&format!("{keys}\r")).await;
+    terminal.expect("\n").await;
+    let text = terminal.expect("> ").await;
+    text.rsplit_once("quorate").unwrap().0.to_owned()
+}
+
+#[tokio::test]
+async fn tab_completes_commands_flags_keys_and_variables() {
+    let cluster = Cluster::single().await;
+    run(&cluster, "quorate put '/app/two words' found").await;
+    let terminal = &mut shell(&cluster).await;
+    enter(terminal, "cd /a\t").await;
+    assert_eq!(enter(terminal, "pw\t").await, "/app/\n");
+    assert_eq!(enter(terminal, "ge\ttw\t--print-v\t").await, "found\n");
+    assert_eq!(enter(terminal, "if mo\ttw\t) = $_.mod\tth\tde\ttw\t").await, "SUCCESS\n\n1\n");
+    assert!(terminal.has_shown("\x1b[1mget") && terminal.has_shown("\x1b[36m--print-value-only"));
+}
+
+#[tokio::test]
+async fn history_outlasts_the_shell_and_has_no_passwords() {
+    let cluster = Cluster::single().await;
+    let mut first = shell(&cluster).await;
+    enter(&mut first, "put k v").await;
+    assert!(enter(&mut first, "user add ann:secret --wrong").await.starts_with("Error: unknown flag"));
+    enter(&mut first, "pwd --dest-user ann:secret").await;
+    first.press("\x04").await;
+    assert_eq!(first.exit_code().await, Some(0));
+    assert_eq!(enter(&mut shell(&cluster).await, "\x1b[A").await, "OK\n");
+    assert_eq!(run(&cluster, "stat -c %a .local/state/quorate/history").await, "600\n");
+}
+
+#[tokio::test]
+async fn watch_prints_above_a_half_typed_line() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    assert_eq!(enter(terminal, "watch k").await, "[1] watching k\n");
+    terminal.press("sto").await;
+    terminal.expect("sto").await;
+    run(&cluster, "quorate put k v").await;
+    terminal.expect("[1] PUT k = v (revision 2)\n").await;
+    terminal.expect("quorate> sto").await;
+    assert_eq!(enter(terminal, "p 1").await, "");
+    assert_eq!(enter(terminal, "jobs").await, "");
+}
+
+#[tokio::test]
+async fn leases_are_renewed_in_the_background() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    let granted = enter(terminal, "lease grant 2").await;
+    // Only a further renewal can notice that the lease is gone.
+    run(&cluster, &format!("quorate lease revoke {}", granted.split(' ').nth(1).unwrap())).await;
+    if !terminal.has_shown("has expired or was revoked") {
+        terminal.expect("has expired or was revoked").await;
+    }
+}
+
+#[tokio::test]
+async fn ctrl_c_ends_only_the_command_and_releases_its_lock() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    enter(terminal, "put k found").await;
+    for (line, output) in [("lock mine\r", "mine/"), ("watch k --rev 1 --prev-kv -- true\r", "found"), ("del k", "del k")] {
+        terminal.press(line).await;
+        terminal.expect(output).await;
+        terminal.press("\x03").await;
+        terminal.expect("\n").await;
+        terminal.expect("quorate> ").await;
+    }
+    assert_eq!(enter(terminal, "ls -o plain").await, "k\tkey\t1\n");
+    assert_eq!(enter(terminal, "lease list").await, "found 0 leases\n");
+}
+
+#[tokio::test]
+async fn sigterm_restores_the_terminal() {
+    let cluster = Cluster::single().await;
+    let line = "old=$(stty -g); sh -c 'echo $$ >pid; exec quorate shell'; echo code $?; test $old = $(stty -g)";
+    let mut terminal = Terminal::start(&cluster, 80, line);
+    terminal.expect("quorate> ").await;
+    run(&cluster, "kill $(cat pid)").await;
+    terminal.expect("code 130").await;
+    assert_eq!(terminal.exit_code().await, Some(0));
+}
