@@ -9,8 +9,8 @@ use thiserror::Error;
 use super::{
     super::gotext::{from_nanos, parse_nanos},
     discovery::{self, DiscoveryFlagError},
-    flag::State,
-    gates,
+    flag::{List, Support, TypedFlag},
+    flags, gates,
     logging::{Format, LogConfig, Output, Rotation},
     settings::{Settings, Source},
     tls::{self, TlsFlagError},
@@ -23,16 +23,16 @@ use quorate_core::{
 };
 
 /// Above this a warning is logged: very large requests delay all others.
-const REQUEST_BYTES_WARN: i128 = 10 * 1024 * 1024;
+const REQUEST_BYTES_WARN: u64 = 10 * 1024 * 1024;
 /// A protobuf message is limited to 2 GiB. This leaves space for the message around the request.
-const REQUEST_BYTES_CAP: i128 = 1 << 30;
+const REQUEST_BYTES_CAP: u64 = 1 << 30;
 /// Above this a warning is logged: a large database takes long to send and to copy.
-const QUOTA_BYTES_WARN: i128 = 8 * 1024 * 1024 * 1024;
+const QUOTA_BYTES_WARN: i64 = 8 * 1024 * 1024 * 1024;
 /// Longest election timeout, in milliseconds. With a longer one, a dead leader would not be
 /// replaced soon enough.
-const ELECTION_MILLIS_MAX: i128 = 50_000;
+const ELECTION_MILLIS_MAX: u64 = 50_000;
 /// With fewer heartbeats in an election timeout, one late heartbeat would cause an election.
-const HEARTBEATS_PER_ELECTION_MIN: i128 = 5;
+const HEARTBEATS_PER_ELECTION_MIN: u64 = 5;
 /// Shortest time between two progress notifications.
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
@@ -56,15 +56,15 @@ pub enum ConfigError {
     #[error("--{0} must not be empty")]
     Empty(&'static str),
     #[error("--{flag}={value} is too large; the maximum is {max}")]
-    TooLarge { flag: &'static str, value: i128, max: i128 },
+    TooLarge { flag: &'static str, value: u64, max: u64 },
     #[error("--{flag}={value} must not be negative")]
-    Negative { flag: &'static str, value: i128 },
+    Negative { flag: &'static str, value: i64 },
     #[error(
         "--election-timeout={election} must be at least {HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval={heartbeat}"
     )]
-    ElectionTooShort { election: i128, heartbeat: i128 },
+    ElectionTooShort { election: u64, heartbeat: u64 },
     #[error("--election-timeout={election} is too long; the maximum is {ELECTION_MILLIS_MAX} (milliseconds)")]
-    ElectionTooLong { election: i128 },
+    ElectionTooLong { election: u64 },
     #[error("--advertise-client-urls is needed when --listen-client-urls is set")]
     AdvertiseMissing,
     #[error("--{flag}: {source}")]
@@ -104,7 +104,7 @@ const JOURNAL: &str = "systemd/journal";
 /// outputs.
 pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
     let mut outputs: Vec<Output> = Vec::new();
-    for name in settings.list("log-outputs") {
+    for name in settings.get(flags::LOG_OUTPUTS) {
         let output = match name.as_str() {
             "" => continue,
             "default" | "stderr" | JOURNAL => Output::Stderr,
@@ -116,16 +116,16 @@ pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
         }
     }
     let files = outputs.iter().filter(|output| matches!(output, Output::File(_))).count();
-    let rotation = if settings.bool("enable-log-rotation") {
+    let rotation = if settings.get(flags::ENABLE_LOG_ROTATION) {
         if files != 1 {
             return Err(ConfigError::RotationNeedsOneFile);
         }
-        Some(rotation(&settings.text("log-rotation-config-json"))?)
+        Some(rotation(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))?)
     } else {
         None
     };
-    let level = LogLevel::parse(&settings.text("log-level")).expect("the flag takes only names of levels");
-    let format = if settings.text("log-format") == "console" { Format::Console } else { Format::Json };
+    let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).expect("the flag takes only names of levels");
+    let format = if settings.get(flags::LOG_FORMAT) == "console" { Format::Console } else { Format::Json };
     Ok(LogConfig { level, format, outputs, rotation })
 }
 
@@ -147,69 +147,69 @@ pub fn server_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<
 /// Converts the flags, except those for TLS.
 fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result<ServerConfig, ConfigError> {
     let (heartbeat_interval, election_timeout) = timing(settings)?;
-    let gates = gates::parse(&settings.text("feature-gates"))?;
+    let gates = gates::parse(&settings.get(flags::FEATURE_GATES))?;
     refuse_missing(settings)?;
-    let name = settings.text("name");
-    let initial_advertise_peer_urls = not_empty(settings, "initial-advertise-peer-urls")?;
+    let name = settings.get(flags::NAME);
+    let initial_advertise_peer_urls = not_empty(settings, flags::INITIAL_ADVERTISE_PEER_URLS)?;
     let cluster_source = discovery::cluster_source(settings)?;
-    let initial_cluster = match settings.source("initial-cluster") {
-        Some(_) if cluster_source == ClusterSource::Listed => initial_cluster(&settings.text("initial-cluster"))?,
+    let initial_cluster = match settings.source(flags::INITIAL_CLUSTER) {
+        Some(_) if cluster_source == ClusterSource::Listed => initial_cluster(&settings.get(flags::INITIAL_CLUSTER))?,
         _ => vec![InitialMember { name: name.clone(), peer_urls: initial_advertise_peer_urls.clone() }],
     };
     let defaults = ServerConfig::default();
     Ok(ServerConfig {
         client_tls: TlsSettings::default(),
         peer_tls: TlsSettings::default(),
-        host_whitelist: names_or_all(settings, "host-whitelist"),
-        cors: names_or_all(settings, "cors"),
-        json_gateway: settings.bool("enable-grpc-gateway"),
-        http_keys: settings.bool("enable-v2"),
+        host_whitelist: names_or_all(settings, flags::HOST_WHITELIST),
+        cors: names_or_all(settings, flags::CORS),
+        json_gateway: settings.get(flags::ENABLE_GRPC_GATEWAY),
+        http_keys: settings.get(flags::ENABLE_V2),
         data_dir: data_dir(settings, &name),
-        wal_dir: Some(settings.text("wal-dir")).filter(|dir| !dir.is_empty()).map(PathBuf::from),
-        listen_client: listen(settings, "listen-client-urls", true)?,
-        listen_client_http: listen(settings, "listen-client-http-urls", false)?,
-        listen_peer: listen(settings, "listen-peer-urls", true)?,
-        listen_metrics: listen(settings, "listen-metrics-urls", false)?,
-        advertise_client_urls: not_empty(settings, "advertise-client-urls")?,
+        wal_dir: settings.get(flags::WAL_DIR),
+        listen_client: listen(settings, flags::LISTEN_CLIENT_URLS, true)?,
+        listen_client_http: listen(settings, flags::LISTEN_CLIENT_HTTP_URLS, false)?,
+        listen_peer: listen(settings, flags::LISTEN_PEER_URLS, true)?,
+        listen_metrics: listen(settings, flags::LISTEN_METRICS_URLS, false)?,
+        advertise_client_urls: not_empty(settings, flags::ADVERTISE_CLIENT_URLS)?,
         initial_advertise_peer_urls,
         initial_cluster,
         initial_cluster_token: cluster_token(settings, &cluster_source),
         cluster_source,
-        join_existing: settings.text("initial-cluster-state") == "existing",
-        force_new_cluster: settings.bool("force-new-cluster"),
+        join_existing: settings.get(flags::INITIAL_CLUSTER_STATE) == "existing",
+        force_new_cluster: settings.get(flags::FORCE_NEW_CLUSTER),
         heartbeat_interval,
         election_timeout,
-        pre_vote: settings.bool("pre-vote"),
-        initial_election_tick_advance: settings.bool("initial-election-tick-advance"),
+        pre_vote: settings.get(flags::PRE_VOTE),
+        initial_election_tick_advance: settings.get(flags::INITIAL_ELECTION_TICK_ADVANCE),
         max_request_bytes: max_request_bytes(settings, warnings)?,
-        max_txn_ops: count(settings, "max-txn-ops")?,
-        max_unread_bytes: usize::try_from(settings.number("max-unread-bytes")).unwrap_or(usize::MAX),
-        max_concurrent_streams: u32::try_from(settings.number("max-concurrent-streams")).unwrap_or(u32::MAX),
-        quota_backend_bytes: quota(settings, warnings),
-        snapshot_catchup_entries: u64::try_from(settings.number("snapshot-catchup-entries")).unwrap_or(u64::MAX),
-        watch_progress_notify_interval: match duration_of(settings, "watch-progress-notify-interval") {
+        max_txn_ops: settings.get(flags::MAX_TXN_OPS),
+        max_unread_bytes: settings.get(flags::MAX_UNREAD_BYTES),
+        max_concurrent_streams: settings.get(flags::MAX_CONCURRENT_STREAMS),
+        quota_backend_bytes: space_quota(settings, warnings),
+        snapshot_catchup_entries: settings.get(flags::SNAPSHOT_CATCHUP_ENTRIES),
+        watch_progress_notify_interval: match settings.get(flags::WATCH_PROGRESS_NOTIFY_INTERVAL) {
             Duration::ZERO => defaults.watch_progress_notify_interval,
             interval => interval.max(PROGRESS_INTERVAL_MIN),
         },
         auto_compaction: auto_compaction(settings)?,
-        grpc_keepalive_interval: duration_of(settings, "grpc-keepalive-interval"),
-        grpc_keepalive_timeout: duration_of(settings, "grpc-keepalive-timeout"),
-        warning_apply_duration: duration_of(settings, "warning-apply-duration"),
-        warning_unary_request_duration: match duration_of(settings, "warning-unary-request-duration") {
+        grpc_keepalive_interval: settings.get(flags::GRPC_KEEPALIVE_INTERVAL),
+        grpc_keepalive_timeout: settings.get(flags::GRPC_KEEPALIVE_TIMEOUT),
+        warning_apply_duration: settings.get(flags::WARNING_APPLY_DURATION),
+        warning_unary_request_duration: match settings.get(flags::WARNING_UNARY_REQUEST_DURATION) {
             Duration::ZERO => defaults.warning_unary_request_duration,
             limit => limit,
         },
-        socket_reuse_port: settings.bool("socket-reuse-port"),
-        strict_reconfig_check: settings.bool("strict-reconfig-check"),
-        max_learners: count(settings, "max-learners")?,
+        socket_reuse_port: settings.get(flags::SOCKET_REUSE_PORT),
+        strict_reconfig_check: settings.get(flags::STRICT_RECONFIG_CHECK),
+        max_learners: count(settings, flags::MAX_LEARNERS)?,
         lease_checkpoint: gates.lease_checkpoint,
         initial_corrupt_check: gates.initial_corrupt_check,
-        hash_check_interval: gates.compact_hash_check.then(|| duration_of(settings, "compact-hash-check-time")),
-        corrupt_check_interval: duration_of(settings, "corrupt-check-time"),
-        auto_repair: settings.bool("auto-repair"),
-        auto_disarm_nospace: settings.bool("auto-disarm-nospace"),
-        compression: settings.bool("compression"),
-        metrics_extensive: settings.text("metrics") == "extensive",
+        hash_check_interval: gates.compact_hash_check.then(|| settings.get(flags::COMPACT_HASH_CHECK_TIME)),
+        corrupt_check_interval: settings.get(flags::CORRUPT_CHECK_TIME),
+        auto_repair: settings.get(flags::AUTO_REPAIR),
+        auto_disarm_nospace: settings.get(flags::AUTO_DISARM_NOSPACE),
+        compression: settings.get(flags::COMPRESSION),
+        metrics_extensive: settings.get(flags::METRICS) == "extensive",
         tracing: tracing(settings)?,
         auth: users::auth_config(settings, warnings)?,
         // Secrets in it are already replaced.
@@ -219,39 +219,42 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
 }
 
 fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
-    if !settings.bool("enable-distributed-tracing") {
+    if !settings.get(flags::ENABLE_DISTRIBUTED_TRACING) {
         return Ok(None);
     }
-    let address = settings.text("distributed-tracing-address");
+    let address = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS);
     if !address.parse::<http::uri::Authority>().is_ok_and(|address| address.port().is_some()) {
-        return Err(ConfigError::Refused { flag: "distributed-tracing-address", why: "it must have the form HOST:PORT" });
+        return Err(ConfigError::Refused {
+            flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,
+            why: "it must have the form HOST:PORT",
+        });
     }
     Ok(Some(TracingConfig {
         address,
-        service_name: settings.text("distributed-tracing-service-name"),
-        instance_id: settings.text("distributed-tracing-instance-id"),
-        samples_per_million: u32::try_from(settings.number("distributed-tracing-sampling-rate")).expect("at most a million"),
+        service_name: settings.get(flags::DISTRIBUTED_TRACING_SERVICE_NAME),
+        instance_id: settings.get(flags::DISTRIBUTED_TRACING_INSTANCE_ID),
+        samples_per_million: settings.get(flags::DISTRIBUTED_TRACING_SAMPLING_RATE),
     }))
 }
 
 /// Refuses flags that are empty, zero or missing although the server needs them.
 fn refuse_missing(settings: &Settings) -> Result<(), ConfigError> {
-    if settings.duration("compact-hash-check-time") <= 0 {
-        return Err(ConfigError::NotPositive("compact-hash-check-time"));
+    if settings.get(flags::COMPACT_HASH_CHECK_TIME).is_zero() {
+        return Err(ConfigError::NotPositive(flags::COMPACT_HASH_CHECK_TIME.name));
     }
-    if settings.source("listen-client-urls").is_some_and(|source| source != Source::File)
-        && settings.source("advertise-client-urls").is_none()
+    if settings.source(flags::LISTEN_CLIENT_URLS).is_some_and(|source| source != Source::File)
+        && settings.source(flags::ADVERTISE_CLIENT_URLS).is_none()
     {
         return Err(ConfigError::AdvertiseMissing);
     }
-    if settings.text("name").is_empty() {
-        return Err(ConfigError::Empty("name"));
+    if settings.get(flags::NAME).is_empty() {
+        return Err(ConfigError::Empty(flags::NAME.name));
     }
     Ok(())
 }
 
 fn data_dir(settings: &Settings, name: &str) -> PathBuf {
-    match settings.text("data-dir") {
+    match settings.get(flags::DATA_DIR) {
         given if given.is_empty() => format!("{name}.etcd").into(),
         given => given.into(),
     }
@@ -262,7 +265,7 @@ fn data_dir(settings: &Settings, name: &str) -> PathBuf {
 fn cluster_token(settings: &Settings, source: &ClusterSource) -> String {
     match source {
         ClusterSource::Service(service) => service.token.clone(),
-        _ => settings.text("initial-cluster-token"),
+        _ => settings.get(flags::INITIAL_CLUSTER_TOKEN),
     }
 }
 
@@ -275,60 +278,56 @@ fn refuse_leftover(settings: &Settings) -> Result<(), ConfigError> {
 
 /// Refuses flags that are not built, and warns of flags without effect.
 fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
-    for (flag, value, _) in settings.given() {
-        if flag.acts_like_default(value) {
+    for (flag, value) in settings.given() {
+        if *value == flag.default_value() {
             continue;
         }
-        match flag.state {
-            State::Built => {}
-            State::NoEffect(why) => warnings.push(format!("--{} has no effect: {why}", flag.name)),
-            State::Refused(why) => return Err(ConfigError::Refused { flag: flag.name, why }),
+        match flag.support {
+            Support::Built => {}
+            Support::NoEffect(why) => warnings.push(format!("--{} has no effect: {why}", flag.name)),
+            Support::Refused(why) => return Err(ConfigError::Refused { flag: flag.name, why }),
         }
     }
-    if settings.list("log-outputs").iter().any(|output| output == JOURNAL) {
+    if settings.get(flags::LOG_OUTPUTS).iter().any(|output| output == JOURNAL) {
         warnings.push(format!("--log-outputs={JOURNAL} writes to stderr, which systemd forwards to the journal"));
     }
-    if settings.bool("enable-log-rotation") && compresses(&settings.text("log-rotation-config-json")) {
+    if settings.get(flags::ENABLE_LOG_ROTATION) && compresses(&settings.get(flags::LOG_ROTATION_CONFIG_JSON)) {
         warnings.push("--log-rotation-config-json: compress has no effect: compressing logs is not built yet".into());
     }
-    for deprecated in ["max-snapshots", "v2-deprecation"] {
-        if settings.source(deprecated).is_some() {
-            warnings.push(format!("--{deprecated} is deprecated"));
-        }
-    }
+    let deprecated = settings.given().filter(|(flag, _)| flag.is_deprecated);
+    warnings.extend(deprecated.map(|(flag, _)| format!("--{} is deprecated", flag.name)));
     Ok(())
 }
 
 /// A list in which `*` means all. Returns an empty one then.
-fn names_or_all(settings: &Settings, flag: &str) -> Vec<String> {
-    match settings.list(flag) {
+fn names_or_all(settings: &Settings, flag: &TypedFlag<List>) -> Vec<String> {
+    match settings.get(flag) {
         all if all.iter().any(|name| name == "*") => Vec::new(),
         names => names.into_iter().filter(|name| !name.is_empty()).collect(),
     }
 }
 
 fn timing(settings: &Settings) -> Result<(Duration, Duration), ConfigError> {
-    let heartbeat = settings.number("heartbeat-interval");
-    let election = settings.number("election-timeout");
-    for (flag, value) in [("heartbeat-interval", heartbeat), ("election-timeout", election)] {
+    let heartbeat = settings.get(flags::HEARTBEAT_INTERVAL);
+    let election = settings.get(flags::ELECTION_TIMEOUT);
+    for (flag, value) in [(flags::HEARTBEAT_INTERVAL, heartbeat), (flags::ELECTION_TIMEOUT, election)] {
         if value == 0 {
-            return Err(ConfigError::NotPositive(flag));
+            return Err(ConfigError::NotPositive(flag.name));
         }
     }
-    if HEARTBEATS_PER_ELECTION_MIN * heartbeat > election {
+    if heartbeat > election / HEARTBEATS_PER_ELECTION_MIN {
         return Err(ConfigError::ElectionTooShort { election, heartbeat });
     }
     if election > ELECTION_MILLIS_MAX {
         return Err(ConfigError::ElectionTooLong { election });
     }
-    let millis = |value: i128| Duration::from_millis(u64::try_from(value).expect("both are between 1 and 50000"));
-    Ok((millis(heartbeat), millis(election)))
+    Ok((Duration::from_millis(heartbeat), Duration::from_millis(election)))
 }
 
 fn max_request_bytes(settings: &Settings, warnings: &mut Vec<String>) -> Result<usize, ConfigError> {
-    let value = settings.number("max-request-bytes");
+    let value = settings.get(flags::MAX_REQUEST_BYTES);
     if value > REQUEST_BYTES_CAP {
-        return Err(ConfigError::TooLarge { flag: "max-request-bytes", value, max: REQUEST_BYTES_CAP });
+        return Err(ConfigError::TooLarge { flag: flags::MAX_REQUEST_BYTES.name, value, max: REQUEST_BYTES_CAP });
     }
     if value > REQUEST_BYTES_WARN {
         warnings.push(format!("--max-request-bytes={value} is above the recommended {REQUEST_BYTES_WARN}"));
@@ -336,39 +335,32 @@ fn max_request_bytes(settings: &Settings, warnings: &mut Vec<String>) -> Result<
     Ok(usize::try_from(value).expect("between 0 and a gibibyte"))
 }
 
-fn quota(settings: &Settings, warnings: &mut Vec<String>) -> i64 {
-    let value = settings.number("quota-backend-bytes");
+fn space_quota(settings: &Settings, warnings: &mut Vec<String>) -> i64 {
+    let value = settings.get(flags::QUOTA_BACKEND_BYTES);
     if value > QUOTA_BYTES_WARN {
         warnings.push(format!("--quota-backend-bytes={value} is above the recommended {QUOTA_BYTES_WARN}"));
     }
-    i64::try_from(value).expect("the flag takes 64-bit numbers only")
+    value
 }
 
-fn count(settings: &Settings, flag: &'static str) -> Result<usize, ConfigError> {
-    let value = settings.number(flag);
-    if value < 0 {
-        return Err(ConfigError::Negative { flag, value });
-    }
-    Ok(usize::try_from(value).unwrap_or(usize::MAX))
+fn count(settings: &Settings, flag: &TypedFlag<i64>) -> Result<usize, ConfigError> {
+    let value = settings.get(flag);
+    usize::try_from(value).map_err(|_| ConfigError::Negative { flag: flag.name, value })
 }
 
-fn duration_of(settings: &Settings, flag: &str) -> Duration {
-    from_nanos(settings.duration(flag))
+fn not_empty(settings: &Settings, flag: &TypedFlag<List>) -> Result<List, ConfigError> {
+    Some(settings.get(flag)).filter(|urls| !urls.is_empty()).ok_or(ConfigError::Empty(flag.name))
 }
 
-fn not_empty(settings: &Settings, flag: &'static str) -> Result<Vec<String>, ConfigError> {
-    Some(settings.list(flag)).filter(|urls| !urls.is_empty()).ok_or(ConfigError::Empty(flag))
-}
-
-fn listen(settings: &Settings, flag: &'static str, needed: bool) -> Result<Vec<ListenUrl>, ConfigError> {
-    let urls = if needed { not_empty(settings, flag)? } else { settings.list(flag) };
-    urls.iter().map(|url| urls::to_listen(url).map_err(|source| ConfigError::Url { flag, source })).collect()
+fn listen(settings: &Settings, flag: &TypedFlag<List>, needed: bool) -> Result<Vec<ListenUrl>, ConfigError> {
+    let urls = if needed { not_empty(settings, flag)? } else { settings.get(flag) };
+    urls.iter().map(|url| urls::to_listen(url).map_err(|source| ConfigError::Url { flag: flag.name, source })).collect()
 }
 
 /// Parses `a=http://1:1,a=http://1:2,b=http://2:1`. Members are in the order of their first
 /// mention.
 pub(in crate::cmd) fn initial_cluster(text: &str) -> Result<Vec<InitialMember>, ConfigError> {
-    const FLAG: &str = "initial-cluster";
+    const FLAG: &str = flags::INITIAL_CLUSTER.0.name;
     let mut members: Vec<InitialMember> = Vec::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let (name, url) = part.split_once('=').unwrap_or((part, ""));
@@ -400,9 +392,9 @@ fn check_bootstrap(server: &ServerConfig) -> Result<(), ConfigError> {
 }
 
 fn auto_compaction(settings: &Settings) -> Result<Option<AutoCompaction>, ConfigError> {
-    let text = settings.text("auto-compaction-retention");
+    let text = settings.get(flags::AUTO_COMPACTION_RETENTION);
     let number = text.parse::<i64>().ok().filter(|number| *number >= 0);
-    let retention = if settings.text("auto-compaction-mode") == "revision" {
+    let retention = if settings.get(flags::AUTO_COMPACTION_MODE) == "revision" {
         let refused = || ConfigError::Retention { value: text.clone(), expected: "a number of revisions" };
         AutoCompaction::Revision(number.ok_or_else(refused)?)
     } else {
@@ -484,8 +476,7 @@ mod tests {
 
     #[test]
     fn explicit_defaults_give_default_config() {
-        let args: Vec<OsString> =
-            super::super::flags::shown().map(|flag| format!("--{}={}", flag.name, flag.default).into()).collect();
+        let args: Vec<OsString> = flags::shown().map(|flag| format!("--{}={}", flag.name, flag.default).into()).collect();
         let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
         assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 120);
         assert_eq!(format!("{:?}", plan.server), format!("{:?}", ServerConfig::default()));

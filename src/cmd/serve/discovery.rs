@@ -6,10 +6,9 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::{
-    super::{
-        gotext::from_nanos,
-        name_server::{NameServerError, name_server},
-    },
+    super::name_server::{NameServerError, name_server},
+    flag::{Flag, TypedFlag},
+    flags,
     settings::Settings,
     tls::{self, TlsFlagError},
 };
@@ -39,42 +38,45 @@ pub enum DiscoveryFlagError {
 
 /// The source of the initial member list.
 pub fn cluster_source(settings: &Settings) -> Result<ClusterSource, DiscoveryFlagError> {
-    let (domain, service_name) = (settings.text("discovery-srv"), settings.text("discovery-srv-name"));
-    let (token, endpoints) = (settings.text("discovery-token"), settings.list("discovery-endpoints"));
+    let (domain, service_name) = (settings.get(flags::DISCOVERY_SRV), settings.get(flags::DISCOVERY_SRV_NAME));
+    let (token, endpoints) = (settings.get(flags::DISCOVERY_TOKEN), settings.get(flags::DISCOVERY_ENDPOINTS));
+    // Tools pass the default of this flag explicitly, so it does not count as given.
+    let is_listed = !["", flags::INITIAL_CLUSTER.default].contains(&settings.get(flags::INITIAL_CLUSTER).as_str());
     let ways = [
-        ("initial-cluster", settings.source("initial-cluster").is_some() && !settings.text("initial-cluster").is_empty()),
-        ("discovery-srv", !domain.is_empty()),
-        ("discovery-endpoints", !endpoints.is_empty()),
+        (flags::INITIAL_CLUSTER.name, is_listed),
+        (flags::DISCOVERY_SRV.name, !domain.is_empty()),
+        (flags::DISCOVERY_ENDPOINTS.name, !endpoints.is_empty()),
     ];
-    let by_default =
-        settings.text("initial-cluster") == super::flags::find("initial-cluster").expect("it is in the table").default;
-    let mut given =
-        ways.iter().filter(|(name, given)| *given && !(*name == "initial-cluster" && by_default)).map(|(name, _)| *name);
+    let mut given = ways.into_iter().filter_map(|(name, is_given)| is_given.then_some(name));
     if let (Some(first), Some(second)) = (given.next(), given.next()) {
         return Err(DiscoveryFlagError::TwoWays { first, second });
     }
     match (token.is_empty(), endpoints.is_empty()) {
-        (false, true) => return Err(incomplete("discovery-token", "discovery-endpoints")),
-        (true, false) => return Err(incomplete("discovery-endpoints", "discovery-token")),
+        (false, true) => return Err(incomplete(flags::DISCOVERY_TOKEN, flags::DISCOVERY_ENDPOINTS)),
+        (true, false) => return Err(incomplete(flags::DISCOVERY_ENDPOINTS, flags::DISCOVERY_TOKEN)),
         (false, false) => return service(settings, token, &endpoints).map(ClusterSource::Service),
         (true, true) => {}
     }
     if !domain.is_empty() {
         return Ok(ClusterSource::Srv(SrvDiscovery { domain, service_name, name_server: name_server()? }));
     }
-    if service_name.is_empty() { Ok(ClusterSource::Listed) } else { Err(incomplete("discovery-srv-name", "discovery-srv")) }
+    if service_name.is_empty() {
+        Ok(ClusterSource::Listed)
+    } else {
+        Err(incomplete(flags::DISCOVERY_SRV_NAME, flags::DISCOVERY_SRV))
+    }
 }
 
-fn incomplete(given: &'static str, missing: &'static str) -> DiscoveryFlagError {
-    DiscoveryFlagError::Incomplete { given, missing }
+fn incomplete(given: &Flag, missing: &Flag) -> DiscoveryFlagError {
+    DiscoveryFlagError::Incomplete { given: given.name, missing: missing.name }
 }
 
 fn service(settings: &Settings, token: String, endpoints: &[String]) -> Result<ServiceDiscovery, DiscoveryFlagError> {
     if !registry::is_token(&token) {
         return Err(DiscoveryFlagError::Token(token));
     }
-    let positive = |flag: &'static str| match from_nanos(settings.duration(flag)) {
-        Duration::ZERO => Err(DiscoveryFlagError::NotPositive(flag)),
+    let positive = |flag: &TypedFlag<Duration>| match settings.get(flag) {
+        Duration::ZERO => Err(DiscoveryFlagError::NotPositive(flag.name)),
         limit => Ok(limit),
     };
     let by_default = tls::discovery_by_default(settings);
@@ -82,21 +84,21 @@ fn service(settings: &Settings, token: String, endpoints: &[String]) -> Result<S
         token,
         endpoints: endpoints.iter().map(|endpoint| endpoint_url(endpoint, by_default)).collect::<Result<_, _>>()?,
         tls: tls::discovery(settings)?,
-        dial_timeout: positive("discovery-dial-timeout")?,
-        request_timeout: positive("discovery-request-timeout")?,
-        keepalive_time: positive("discovery-keepalive-time")?,
-        keepalive_timeout: positive("discovery-keepalive-timeout")?,
+        dial_timeout: positive(flags::DISCOVERY_DIAL_TIMEOUT)?,
+        request_timeout: positive(flags::DISCOVERY_REQUEST_TIMEOUT)?,
+        keepalive_time: positive(flags::DISCOVERY_KEEPALIVE_TIME)?,
+        keepalive_timeout: positive(flags::DISCOVERY_KEEPALIVE_TIMEOUT)?,
         user: user(settings)?,
     })
 }
 
 fn user(settings: &Settings) -> Result<Option<UserPassword>, DiscoveryFlagError> {
-    let (name, password) = (settings.text("discovery-user"), settings.text("discovery-password"));
+    let (name, password) = (settings.get(flags::DISCOVERY_USER), settings.get(flags::DISCOVERY_PASSWORD));
     match (name.is_empty(), password.is_empty()) {
         (true, true) => Ok(None),
         (false, false) => Ok(Some(UserPassword { name, password })),
-        (false, true) => Err(incomplete("discovery-user", "discovery-password")),
-        (true, false) => Err(incomplete("discovery-password", "discovery-user")),
+        (false, true) => Err(incomplete(flags::DISCOVERY_USER, flags::DISCOVERY_PASSWORD)),
+        (true, false) => Err(incomplete(flags::DISCOVERY_PASSWORD, flags::DISCOVERY_USER)),
     }
 }
 

@@ -30,7 +30,7 @@ pub fn apply(settings: &mut Settings, variables: impl Iterator<Item = (OsString,
             warnings.push(format!("unknown environment variable {name} is ignored"));
             continue;
         };
-        if settings.source(flag.name) == Some(Source::CommandLine) {
+        if settings.source(flag) == Some(Source::CommandLine) {
             return Err(ConfigError::GivenTwice { flag: flag.name, variable: name });
         }
         let text = value.to_string_lossy();
@@ -66,7 +66,7 @@ mod tests {
             }
             let warnings = apply(&mut settings, variables(&[(&flag.env_name(), value)])).unwrap();
             assert!(warnings.is_empty(), "{warnings:?}");
-            assert_eq!(settings.source(flag.name), Some(Source::Environment), "--{}", flag.name);
+            assert_eq!(settings.source(flag), Some(Source::Environment), "--{}", flag.name);
         }
     }
 
@@ -74,7 +74,7 @@ mod tests {
     fn an_empty_variable_counts_as_not_set() {
         let mut settings = settings(&["--name=a"]);
         apply(&mut settings, variables(&[("ETCD_NAME", ""), ("ETCD_DATA_DIR", "")])).unwrap();
-        assert_eq!(settings.source("data-dir"), None);
+        assert_eq!(settings.source(flags::DATA_DIR), None);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use serde_norway::Value as Yaml;
 
 use super::{
     config::ConfigError,
-    flag::{FileKey, Flag, Kind, Value},
+    flag::{Flag, Kind, Value},
     flags,
     settings::{Settings, Source},
 };
@@ -53,13 +53,9 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
         return Err(Problem::Syntax("expected a mapping of keys to values".to_owned()));
     }
     for flag in flags::shown() {
-        let found = match flag.file_key {
-            FileKey::Same => look_up(&root, &[flag.name]),
-            FileKey::Path(path) => look_up(&root, path),
-            FileKey::Absent => None,
-        };
-        if let Some(found) = found.filter(|value| !value.is_null()) {
-            let value = convert(flag, found).map_err(|expected| Problem::Value { key: key_of(flag), expected })?;
+        let Some(key) = flag.file_key else { continue };
+        if let Some(found) = look_up(&root, key).filter(|value| !value.is_null()) {
+            let value = convert(flag, found).map_err(|expected| Problem::Value { key: key.to_owned(), expected })?;
             settings.set(flag, value, Source::File);
         }
     }
@@ -69,8 +65,8 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
 }
 
 /// Finds a value. Keys are case-insensitive, as in etcd.
-fn look_up<'a>(root: &'a Yaml, path: &[&str]) -> Option<&'a Yaml> {
-    path.iter().try_fold(root, |node, key| {
+fn look_up<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
+    path.split('.').try_fold(root, |node, key| {
         let found = node.as_mapping()?.iter().find(|(name, _)| name.as_str().is_some_and(|name| name.eq_ignore_ascii_case(key)));
         found.map(|(_, value)| value)
     })
@@ -104,13 +100,6 @@ fn scalar(yaml: &Yaml) -> Option<String> {
     }
 }
 
-fn key_of(flag: &Flag) -> String {
-    match flag.file_key {
-        FileKey::Path(path) => path.join("."),
-        _ => flag.name.to_owned(),
-    }
-}
-
 fn warn_of_unknown(node: &Yaml, path: &mut Vec<String>, warnings: &mut Vec<String>) {
     let Some(mapping) = node.as_mapping() else { return };
     for (key, value) in mapping {
@@ -120,14 +109,9 @@ fn warn_of_unknown(node: &Yaml, path: &mut Vec<String>, warnings: &mut Vec<Strin
         };
         path.push(key.to_ascii_lowercase());
         let known = |exactly: bool| {
-            flags::shown().any(|flag| match flag.file_key {
-                FileKey::Same => path.len() == 1 && flag.name == path[0],
-                FileKey::Path(keys) => {
-                    keys.len() >= path.len()
-                        && (!exactly || keys.len() == path.len())
-                        && keys.iter().zip(&*path).all(|(a, b)| a == b)
-                }
-                FileKey::Absent => false,
+            flags::shown().filter_map(|flag| flag.file_key).any(|key| {
+                let mut levels = key.split('.');
+                path.iter().all(|name| levels.next() == Some(name)) && (!exactly || levels.next().is_none())
             })
         };
         if !known(false) {
@@ -141,6 +125,8 @@ fn warn_of_unknown(node: &Yaml, path: &mut Vec<String>, warnings: &mut Vec<Strin
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]
@@ -163,24 +149,23 @@ feature-gates: {LeaseCheckpoint: true}
 ";
         let (settings, warnings) = parse(text).unwrap();
         assert!(warnings.is_empty(), "{warnings:?}");
-        assert_eq!(settings.text("name"), "infra0");
-        assert_eq!(settings.text("data-dir"), "/var/lib/a,b");
-        assert_eq!(settings.number("election-timeout"), 2000);
-        assert_eq!(settings.list("listen-client-urls"), ["http://10.0.0.1:2379", "http://127.0.0.1:2379"]);
-        assert_eq!(settings.list("log-outputs"), ["stderr", "/var/log/x"]);
-        assert!(settings.bool("socket-reuse-port"));
-        assert_eq!(settings.text("cert-file"), "/c");
-        assert_eq!(settings.list("client-cert-allowed-cn"), ["alice", "bob"]);
-        assert_eq!(settings.duration("grpc-keepalive-interval"), 5_000_000_000);
-        assert_eq!(settings.duration("grpc-keepalive-timeout"), 7_000_000_000);
-        assert_eq!(settings.text("auto-compaction-retention"), "5");
-        assert_eq!(settings.text("feature-gates"), "LeaseCheckpoint=true");
+        assert_eq!(settings.get(flags::NAME), "infra0");
+        assert_eq!(settings.get(flags::DATA_DIR), "/var/lib/a,b");
+        assert_eq!(settings.get(flags::ELECTION_TIMEOUT), 2000);
+        assert_eq!(settings.get(flags::LISTEN_CLIENT_URLS), ["http://10.0.0.1:2379", "http://127.0.0.1:2379"]);
+        assert_eq!(settings.get(flags::LOG_OUTPUTS), ["stderr", "/var/log/x"]);
+        assert!(settings.get(flags::SOCKET_REUSE_PORT));
+        assert_eq!(settings.get(flags::CERT_FILE), Some("/c".into()));
+        assert_eq!(settings.get(flags::CLIENT_CERT_ALLOWED_CN), ["alice", "bob"]);
+        assert_eq!(settings.get(flags::GRPC_KEEPALIVE_INTERVAL), Duration::from_secs(5));
+        assert_eq!(settings.get(flags::GRPC_KEEPALIVE_TIMEOUT), Duration::from_secs(7));
+        assert_eq!(settings.get(flags::AUTO_COMPACTION_RETENTION), "5");
+        assert_eq!(settings.get(flags::FEATURE_GATES), "LeaseCheckpoint=true");
     }
 
     #[test]
     fn every_default_is_accepted_in_the_file() {
-        for flag in flags::shown().filter(|flag| flag.file_key != FileKey::Absent) {
-            let keys: Vec<String> = key_of(flag).split('.').map(str::to_owned).collect();
+        for (flag, key) in flags::shown().filter_map(|flag| Some((flag, flag.file_key?))) {
             let value = match flag.kind {
                 Kind::Bool | Kind::Number { .. } => flag.default.to_owned(),
                 Kind::Duration => match flag.default_value() {
@@ -190,13 +175,13 @@ feature-gates: {LeaseCheckpoint: true}
                 _ => format!("'{}'", flag.default),
             };
             let mut text = String::new();
-            for (depth, key) in keys.iter().enumerate() {
+            for (depth, key) in key.split('.').enumerate() {
                 text.extend(["  ".repeat(depth).as_str(), key, ":\n"]);
             }
             let text = format!("{} {value}\n", text.trim_end());
             let (settings, warnings) = parse(&text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
             assert_eq!(
-                settings.given().map(|(flag, value, _)| (flag.name, value.clone())).collect::<Vec<_>>(),
+                settings.given().map(|(flag, value)| (flag.name, value.clone())).collect::<Vec<_>>(),
                 [(flag.name, flag.default_value())]
             );
             assert!(warnings.is_empty(), "{warnings:?}");
@@ -205,7 +190,7 @@ feature-gates: {LeaseCheckpoint: true}
 
     #[test]
     fn json_is_read_too() {
-        assert_eq!(parse(r#"{"name": "a", "pre-vote": false}"#).unwrap().0.text("name"), "a");
+        assert_eq!(parse(r#"{"name": "a", "pre-vote": false}"#).unwrap().0.get(flags::NAME), "a");
     }
 
     #[test]
@@ -247,7 +232,7 @@ feature-gates: {LeaseCheckpoint: true}
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if let Ok((settings, _)) = parse(text) {
-                assert!(settings.given().all(|(flag, _, _)| !matches!(flag.file_key, FileKey::Absent)), "{text}");
+                assert!(settings.given().all(|(flag, _)| flag.file_key.is_some()), "{text}");
             }
         });
     }

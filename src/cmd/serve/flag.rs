@@ -1,41 +1,72 @@
-//! The definition of a flag: name, kind, default, key in the configuration file, and whether it
+//! The definition of a flag: name, type, default, key in the configuration file, and whether it
 //! works here.
 //!
 //! [`super::flags`] lists all flags. Parsing, environment variables, the configuration file, the
 //! help text and the clap command are made from that one list.
 
+use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
+
 use super::{
-    super::gotext::{parse_bool, parse_int, parse_nanos, parse_uint},
+    super::gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint},
     urls,
 };
 
-/// One flag.
+/// Defines a [`TypedFlag`] constant for each entry, and `SECTIONS`, which lists them all.
+macro_rules! flags {
+    ($($title:literal {
+        $($constant:ident: $type:ty = $default:literal, $help:literal $(, $method:ident($($argument:expr)?))*;)*
+    })*) => {
+        $($(
+            #[doc = $help]
+            pub const $constant: &super::flag::TypedFlag<$type> = &{
+                const NAME: [u8; stringify!($constant).len()] = super::flag::kebab_case(stringify!($constant));
+                let Ok(name) = str::from_utf8(&NAME) else { panic!("the name of a flag is ASCII") };
+                let flag = Flag::new(name, <$type as super::flag::FlagType>::KIND, $default, $help);
+                super::flag::TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
+            };
+        )*)*
+
+        /// The flags in the order of the help text.
+        pub static SECTIONS: &[Section] = &[$(Section { title: $title, flags: &[$(&$constant.0),*] }),*];
+    };
+}
+pub(super) use flags;
+
+/// The flags under one heading of the help text.
+pub struct Section {
+    pub title: &'static str,
+    pub flags: &'static [&'static Flag],
+}
+
+/// A flag whose value is read as a `T`.
+pub struct TypedFlag<T>(pub Flag, pub PhantomData<T>);
+
+impl<T> Deref for TypedFlag<T> {
+    type Target = Flag;
+
+    fn deref(&self) -> &Flag {
+        &self.0
+    }
+}
+
+/// A flag of any type.
 #[derive(Clone, Copy, Debug)]
 pub struct Flag {
     pub name: &'static str,
     pub kind: Kind,
     /// In the syntax of the flag.
     pub default: &'static str,
-    pub file_key: FileKey,
-    pub state: State,
+    /// The key in the configuration file, with dots between its levels.
+    pub file_key: Option<&'static str>,
+    pub support: Support,
+    pub is_deprecated: bool,
     /// An imperative sentence without a full stop.
     pub help: &'static str,
 }
 
-/// The key of a flag in the configuration file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FileKey {
-    /// The flag's name, at the top level.
-    Same,
-    /// Under this path.
-    Path(&'static [&'static str]),
-    /// None.
-    Absent,
-}
-
 /// Whether a flag works here.
 #[derive(Clone, Copy, Debug)]
-pub enum State {
+pub enum Support {
     /// It works.
     Built,
     /// Accepted and checked, but without effect on this server, for this reason.
@@ -78,11 +109,46 @@ pub enum Value {
     List(Vec<String>),
 }
 
-impl Kind {
-    pub const UINT: Kind = Kind::Number { min: 0, max: u64::MAX as i128 };
-    pub const UINT32: Kind = Kind::Number { min: 0, max: u32::MAX as i128 };
-    pub const INT: Kind = Kind::Number { min: i64::MIN as i128, max: i64::MAX as i128 };
+/// Words or URLs that were separated by commas.
+pub type List = Vec<String>;
+/// A path, or `None` if the flag is empty.
+pub type OptionalPath = Option<PathBuf>;
 
+/// A type that a flag can have.
+pub trait FlagType {
+    const KIND: Kind;
+
+    /// Converts a value that [`Self::KIND`] has parsed.
+    fn from_value(value: Value) -> Self;
+}
+
+macro_rules! flag_types {
+    ($($type:ty: $kind:expr, $variant:ident($value:ident) => $converted:expr;)*) => {$(
+        impl FlagType for $type {
+            const KIND: Kind = $kind;
+
+            fn from_value(value: Value) -> Self {
+                let Value::$variant($value) = value else { unreachable!("the type of a flag decides its kind") };
+                $converted
+            }
+        }
+    )*};
+}
+
+// The casts lose nothing, because the kind limits each number to the range of its type.
+flag_types! {
+    bool: Kind::Bool, Bool(value) => value;
+    u32: Kind::Number { min: 0, max: u32::MAX as i128 }, Number(number) => number as u32;
+    u64: Kind::Number { min: 0, max: u64::MAX as i128 }, Number(number) => number as u64;
+    usize: Kind::Number { min: 0, max: usize::MAX as i128 }, Number(number) => number as usize;
+    i64: Kind::Number { min: i64::MIN as i128, max: i64::MAX as i128 }, Number(number) => number as i64;
+    Duration: Kind::Duration, Duration(nanos) => from_nanos(nanos);
+    String: Kind::Text, Text(text) => text;
+    OptionalPath: Kind::Text, Text(text) => (!text.is_empty()).then(|| text.into());
+    List: Kind::List, List(words) => words;
+}
+
+impl Kind {
     /// Whether the flag needs no value: the next argument is never its value.
     pub fn is_bare(self) -> bool {
         matches!(self, Kind::Bool | Kind::Anything)
@@ -129,34 +195,56 @@ impl Kind {
     }
 }
 
+// These methods run at compile time, so a failed assertion is a compile error.
 impl Flag {
-    /// A flag that works and has the same name in the configuration file.
+    /// Defines a flag that works and has the same name in the configuration file.
     pub const fn new(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Self {
-        Self { name, kind, default, file_key: FileKey::Same, state: State::Built, help }
+        Self { name, kind, default, file_key: Some(name), support: Support::Built, is_deprecated: false, help }
     }
 
-    /// Has this key in the configuration file.
-    pub const fn at(mut self, path: &'static [&'static str]) -> Self {
-        self.file_key = FileKey::Path(path);
-        self
+    /// Accepts only these words.
+    pub const fn one_of(self, words: &'static [&'static str]) -> Self {
+        assert!(matches!(self.kind, Kind::Text), "one_of needs the type String");
+        Self { kind: Kind::Choice(words), ..self }
     }
 
-    /// Cannot be set in the configuration file.
-    pub const fn not_in_file(mut self) -> Self {
-        self.file_key = FileKey::Absent;
-        self
+    /// Accepts only URLs.
+    pub const fn urls(self) -> Self {
+        assert!(matches!(self.kind, Kind::List), "urls needs the type List");
+        Self { kind: Kind::Urls, ..self }
     }
 
-    /// Is accepted without effect.
-    pub const fn no_effect(mut self, why: &'static str) -> Self {
-        self.state = State::NoEffect(why);
-        self
+    /// Accepts only numbers up to `limit`.
+    pub const fn at_most(self, limit: i128) -> Self {
+        match self.kind {
+            Kind::Number { min, max } if limit <= max => Self { kind: Kind::Number { min, max: limit }, ..self },
+            _ => panic!("at_most needs an integer type that can hold the limit"),
+        }
     }
 
-    /// Will never be supported.
-    pub const fn refused(mut self, why: &'static str) -> Self {
-        self.state = State::Refused(why);
-        self
+    /// Sets the key in the configuration file.
+    pub const fn file_key(self, key: &'static str) -> Self {
+        Self { file_key: Some(key), ..self }
+    }
+
+    /// Leaves the flag out of the configuration file.
+    pub const fn not_in_file(self) -> Self {
+        Self { file_key: None, ..self }
+    }
+
+    /// Accepts the flag, but warns that it has no effect.
+    pub const fn no_effect(self, why: &'static str) -> Self {
+        Self { support: Support::NoEffect(why), ..self }
+    }
+
+    /// Refuses every value except the default.
+    pub const fn refused(self, why: &'static str) -> Self {
+        Self { support: Support::Refused(why), ..self }
+    }
+
+    /// Warns that the flag is deprecated whenever it is given.
+    pub const fn deprecated(self) -> Self {
+        Self { is_deprecated: true, ..self }
     }
 
     /// The name of its environment variable.
@@ -168,11 +256,17 @@ impl Flag {
     pub fn default_value(&self) -> Value {
         self.kind.parse(self.default).expect("every default in the table is of its flag's kind")
     }
+}
 
-    /// Whether `value` has the same effect as leaving the flag out.
-    pub fn acts_like_default(&self, value: &Value) -> bool {
-        *value == self.default_value()
+/// Converts `DATA_DIR` to `data-dir`.
+pub const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
+    let (mut name, mut at) = ([0; N], 0);
+    while at < N {
+        let byte = constant.as_bytes()[at];
+        name[at] = if byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
+        at += 1;
     }
+    name
 }
 
 fn quoted(words: &[&str]) -> String {

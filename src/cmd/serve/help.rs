@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::{Arg, Command};
 
 use super::{
-    flag::{Flag, Kind, State},
+    flag::{Flag, Kind, Support},
     flags,
 };
 
@@ -37,7 +37,7 @@ pub fn text() -> String {
             let placeholder = flag.kind.placeholder();
             let space = if placeholder.is_empty() { "" } else { " " };
             let default = if flag.default.is_empty() { String::new() } else { format!(" [default: {}]", flag.default) };
-            writeln!(text, "  --{}{space}{placeholder}\n      {}{default}{}", flag.name, flag.help, state_note(flag))
+            writeln!(text, "  --{}{space}{placeholder}\n      {}{default}{}", flag.name, flag.help, support_note(flag))
                 .expect("a String takes every write");
         }
     }
@@ -57,7 +57,7 @@ pub fn parser() -> Command {
 }
 
 fn arg(flag: &Flag) -> Arg {
-    let mut arg = Arg::new(flag.name).long(flag.name).help(format!("{}{}", flag.help, state_note(flag)));
+    let mut arg = Arg::new(flag.name).long(flag.name).help(format!("{}{}", flag.help, support_note(flag)));
     arg = if flag.kind.is_bare() {
         arg.num_args(0..=1).require_equals(true).default_missing_value("true").value_name("BOOL").value_parser(["true", "false"])
     } else {
@@ -69,11 +69,11 @@ fn arg(flag: &Flag) -> Arg {
     if flag.default.is_empty() { arg } else { arg.default_value(flag.default) }
 }
 
-fn state_note(flag: &Flag) -> &'static str {
-    match flag.state {
-        State::Built => "",
-        State::NoEffect(_) => " (no effect here)",
-        State::Refused(_) => " (refused)",
+fn support_note(flag: &Flag) -> &'static str {
+    match flag.support {
+        Support::Built => "",
+        Support::NoEffect(_) => " (no effect here)",
+        Support::Refused(_) => " (refused)",
     }
 }
 

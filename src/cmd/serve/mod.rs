@@ -6,7 +6,8 @@
 //! file       YAML ─────────┘                 └─────► LogConfig ────► logging
 //! ```
 //!
-//! - [`flags`] lists every flag once, [`flag`] says what a flag is, [`help`] prints them.
+//! - [`flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
+//!   [`help`] prints them.
 //! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`], [`urls`] and
 //!   [`gates`] for their groups of flags.
 //! - [`signals`] stops the server, [`notify`] reports to systemd that it is ready.
@@ -43,7 +44,7 @@ use std::{
 pub(super) use config::initial_cluster;
 pub use help::command;
 use logging::{Format, LogConfig, Output};
-use settings::{Request, Settings};
+use settings::{Action, Settings};
 
 use quorate_core::{limits, startup};
 
@@ -56,14 +57,14 @@ pub enum Program {
 
 /// Runs a server with the arguments after the program's or subcommand's name.
 pub fn run(program: Program, args: &[OsString]) -> ExitCode {
-    let (settings, request) = match Settings::from_args(args) {
+    let (settings, action) = match Settings::from_args(args) {
         Ok(read) => read,
         Err(error) => return error.hint(help::USAGE).report(),
     };
-    if request == Request::Help {
+    if action == Action::Help {
         return print(&help::text());
     }
-    if settings.bool("version") {
+    if settings.get(flags::VERSION) {
         return print(&version::text());
     }
     match start(program, settings) {
@@ -83,7 +84,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     // An error in the settings is logged too, with the default log configuration.
     let log = if read.is_ok() { config::log_config(&settings) } else { Ok(LogConfig::default()) };
     let mut in_effect = log.clone().unwrap_or_default();
-    if program == Program::Quorate && settings.source("log-format").is_none() && in_effect.outputs.iter().all(is_terminal) {
+    if program == Program::Quorate && settings.source(flags::LOG_FORMAT).is_none() && in_effect.outputs.iter().all(is_terminal) {
         in_effect.format = Format::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
     }
     let set_log_level = Arc::new(logging::install(&in_effect)?);
@@ -122,7 +123,7 @@ fn is_terminal(output: &Output) -> bool {
 /// Reads the configuration file, if one is given, or else the environment. Returns warnings.
 fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, config::ConfigError> {
     let from_environment = || std::env::vars_os();
-    let path = match settings.text("config-file") {
+    let path = match settings.get(flags::CONFIG_FILE) {
         path if path.is_empty() => from_environment().find(|(name, _)| name == "ETCD_CONFIG_FILE").map(|(_, path)| path),
         path => Some(path.into()),
     };

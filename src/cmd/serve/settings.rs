@@ -10,7 +10,7 @@ use super::{
         args::command_line,
         error::{CliError, Kind},
     },
-    flag::{Flag, Value},
+    flag::{Flag, FlagType, TypedFlag, Value},
     flags, help,
 };
 
@@ -24,7 +24,7 @@ pub enum Source {
 
 /// The action that the command line requests.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Request {
+pub enum Action {
     Run,
     Help,
 }
@@ -32,7 +32,7 @@ pub enum Request {
 /// The given values, by flag name.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    given: BTreeMap<&'static str, (Value, Source)>,
+    given: BTreeMap<&'static str, (&'static Flag, Value, Source)>,
     /// Arguments after the flags. They are refused later.
     pub leftover: Vec<String>,
     /// All arguments as given, with secrets replaced.
@@ -44,7 +44,7 @@ impl Settings {
     ///
     /// # Errors
     /// A mistake on the command line: exit code 2.
-    pub fn from_args(args: &[OsString]) -> Result<(Self, Request), CliError> {
+    pub fn from_args(args: &[OsString]) -> Result<(Self, Action), CliError> {
         let mistake = |text: String| CliError::new(Kind::Usage, text);
         if let Some(arg) = args.iter().find(|arg| arg.to_str().is_none()) {
             return Err(mistake(format!("the argument {} is not valid UTF-8", arg.display())));
@@ -57,79 +57,43 @@ impl Settings {
             command_line: without_secrets(&texts),
         };
         for (name, text) in line.flags {
-            let flag = flags::find(&name).expect("the parser has the flags of the table");
+            let flag = flags::all().find(|flag| flag.name == name).expect("the parser has the flags of the table");
             let text = text.to_string_lossy();
             let value = flag.kind.parse(&text);
             let value = value.map_err(|expected| mistake(format!("invalid value \"{text}\" for --{name}: {expected}")))?;
             settings.set(flag, value, Source::CommandLine);
         }
-        Ok((settings, if line.help.is_some() { Request::Help } else { Request::Run }))
+        Ok((settings, if line.help.is_some() { Action::Help } else { Action::Run }))
     }
 
     /// Sets a value and replaces an older one.
     pub fn set(&mut self, flag: &'static Flag, value: Value, source: Source) {
-        self.given.insert(flag.name, (value, source));
+        self.given.insert(flag.name, (flag, value, source));
     }
 
-    /// The source of a flag's value. `None` if it has its default.
-    pub fn source(&self, name: &str) -> Option<Source> {
-        self.given.get(name).map(|(_, source)| *source)
+    /// Returns the value of a flag, or its default.
+    pub fn get<T: FlagType>(&self, flag: &TypedFlag<T>) -> T {
+        T::from_value(self.value(flag))
     }
 
-    /// All given values, by flag name.
-    pub fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value, Source)> {
-        self.given
-            .iter()
-            .map(|(name, (value, source))| (flags::find(name).expect("only flags of the table are ever set"), value, *source))
+    /// Returns the source of a flag's value, or `None` if the flag was not given.
+    pub fn source(&self, flag: &Flag) -> Option<Source> {
+        self.given.get(flag.name).map(|(_, _, source)| *source)
     }
 
-    fn value(&self, name: &str) -> Value {
-        self.given.get(name).map_or_else(
-            || flags::find(name).expect("settings are asked for by names of the table").default_value(),
-            |(value, _)| value.clone(),
-        )
+    /// Returns the flags that were given with their values, sorted by name.
+    pub fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
+        self.given.values().map(|(flag, value, _)| (*flag, value))
     }
 
-    pub fn bool(&self, name: &str) -> bool {
-        match self.value(name) {
-            Value::Bool(value) => value,
-            other => unreachable!("--{name} is read as a truth value, and is {other:?}"),
-        }
-    }
-
-    pub fn number(&self, name: &str) -> i128 {
-        match self.value(name) {
-            Value::Number(value) => value,
-            other => unreachable!("--{name} is read as a number, and is {other:?}"),
-        }
-    }
-
-    /// In nanoseconds.
-    pub fn duration(&self, name: &str) -> i64 {
-        match self.value(name) {
-            Value::Duration(value) => value,
-            other => unreachable!("--{name} is read as a duration, and is {other:?}"),
-        }
-    }
-
-    pub fn text(&self, name: &str) -> String {
-        match self.value(name) {
-            Value::Text(value) => value,
-            other => unreachable!("--{name} is read as a text, and is {other:?}"),
-        }
-    }
-
-    pub fn list(&self, name: &str) -> Vec<String> {
-        match self.value(name) {
-            Value::List(value) => value,
-            other => unreachable!("--{name} is read as a list, and is {other:?}"),
-        }
+    fn value(&self, flag: &Flag) -> Value {
+        self.given.get(flag.name).map_or_else(|| flag.default_value(), |(_, value, _)| value.clone())
     }
 }
 
 /// Replaces the values of secret flags.
 fn without_secrets(args: &[String]) -> Vec<String> {
-    const SECRET: &str = "discovery-password";
+    const SECRET: &str = flags::DISCOVERY_PASSWORD.0.name;
     let mut hide_next = false;
     let hide = |arg: &String| {
         if std::mem::take(&mut hide_next) {
@@ -146,7 +110,7 @@ fn without_secrets(args: &[String]) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn read(args: &[&str]) -> Result<(Settings, Request), CliError> {
+    fn read(args: &[&str]) -> Result<(Settings, Action), CliError> {
         Settings::from_args(&args.iter().map(OsString::from).collect::<Vec<_>>())
     }
 
@@ -157,25 +121,25 @@ mod tests {
     #[test]
     fn value_follows_equals_sign_or_is_next_argument() {
         for args in [&["--name=a b"][..], &["--name", "a b"], &["-name=a b"], &["-name", "a b"]] {
-            assert_eq!(settings(args).text("name"), "a b");
+            assert_eq!(settings(args).get(flags::NAME), "a b");
         }
-        assert_eq!(settings(&["--name", "--data-dir"]).text("name"), "--data-dir");
-        assert_eq!(settings(&["--initial-cluster=a=http://h:1"]).text("initial-cluster"), "a=http://h:1");
-        assert_eq!(settings(&["--name="]).text("name"), "");
+        assert_eq!(settings(&["--name", "--data-dir"]).get(flags::NAME), "--data-dir");
+        assert_eq!(settings(&["--initial-cluster=a=http://h:1"]).get(flags::INITIAL_CLUSTER), "a=http://h:1");
+        assert_eq!(settings(&["--name="]).get(flags::NAME), "");
     }
 
     #[test]
     fn switch_is_true_and_takes_no_argument() {
-        assert!(settings(&["--socket-reuse-port"]).bool("socket-reuse-port"));
-        assert!(!settings(&["--pre-vote=false"]).bool("pre-vote"));
+        assert!(settings(&["--socket-reuse-port"]).get(flags::SOCKET_REUSE_PORT));
+        assert!(!settings(&["--pre-vote=false"]).get(flags::PRE_VOTE));
         let with_argument = settings(&["--pre-vote", "false"]);
-        assert!(with_argument.bool("pre-vote"));
+        assert!(with_argument.get(flags::PRE_VOTE));
         assert_eq!(with_argument.leftover, ["false"]);
     }
 
     #[test]
     fn the_last_of_several_wins() {
-        assert_eq!(settings(&["--name=a", "--name", "b", "-name=c"]).text("name"), "c");
+        assert_eq!(settings(&["--name=a", "--name", "b", "-name=c"]).get(flags::NAME), "c");
     }
 
     #[test]
@@ -183,17 +147,17 @@ mod tests {
         assert_eq!(settings(&["--name=a", "gateway", "--name=b"]).leftover, ["gateway", "--name=b"]);
         assert_eq!(settings(&["--", "--name=b"]).leftover, ["--name=b"]);
         assert_eq!(settings(&["-"]).leftover, ["-"]);
-        assert_eq!(settings(&["gateway"]).text("name"), "default");
+        assert_eq!(settings(&["gateway"]).get(flags::NAME), "default");
     }
 
     #[test]
     fn every_flag_takes_its_default_in_both_forms() {
         for flag in flags::shown() {
             let joined = settings(&[&format!("--{}={}", flag.name, flag.default)]);
-            assert_eq!(joined.value(flag.name), flag.default_value(), "--{}", flag.name);
+            assert_eq!(joined.value(flag), flag.default_value(), "--{}", flag.name);
             if !flag.kind.is_bare() {
                 let apart = settings(&[&format!("--{}", flag.name), flag.default]);
-                assert_eq!(apart.value(flag.name), flag.default_value(), "--{}", flag.name);
+                assert_eq!(apart.value(flag), flag.default_value(), "--{}", flag.name);
             }
         }
     }
@@ -238,7 +202,7 @@ mod tests {
     #[test]
     fn help_is_asked_for_by_two_names() {
         for args in [&["--help"][..], &["-h"], &["--name=a", "-help"]] {
-            assert_eq!(read(args).unwrap().1, Request::Help);
+            assert_eq!(read(args).unwrap().1, Action::Help);
         }
     }
 
@@ -247,7 +211,7 @@ mod tests {
         let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n--grpc-keepalive-interval=1h2m\n--\nrest";
         quorate_testing::mangle::never_panics_on_text(&[good, "--initial-cluster=a=http://b:1,c=unix://d"], |text| {
             if let Ok((settings, _)) = read(&text.split('\n').collect::<Vec<_>>()) {
-                assert!(settings.given().all(|(flag, _, _)| flags::find(flag.name).is_some()));
+                assert!(settings.given().all(|(flag, _)| text.contains(flag.name)));
             }
         });
     }

@@ -1,33 +1,76 @@
 //! Checks the TLS flags and makes the TLS settings of the client port and the peer port.
 
-use std::path::{Path, PathBuf};
-
 use thiserror::Error;
 
-use super::{settings::Settings, urls};
+use super::{
+    flag::{List, OptionalPath, TypedFlag},
+    flags,
+    settings::Settings,
+    urls,
+};
 use quorate_core::{
     config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress},
     security::tls::{AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion},
 };
 
-/// Folder of generated certificates, below the data directory, as in etcd.
-const GENERATED_CLIENT: [&str; 2] = ["fixtures", "client"];
-const GENERATED_PEER: [&str; 2] = ["fixtures", "peer"];
+/// The flags that exist both for the client port and for the peer port.
+struct PortFlags {
+    cert: &'static TypedFlag<OptionalPath>,
+    key: &'static TypedFlag<OptionalPath>,
+    client_cert: &'static TypedFlag<OptionalPath>,
+    client_key: &'static TypedFlag<OptionalPath>,
+    ca: &'static TypedFlag<OptionalPath>,
+    crl: &'static TypedFlag<OptionalPath>,
+    client_cert_auth: &'static TypedFlag<bool>,
+    allowed_cn: &'static TypedFlag<List>,
+    allowed_hostname: &'static TypedFlag<List>,
+    auto: &'static TypedFlag<bool>,
+    /// The folder of generated certificates below the data directory, as in etcd.
+    auto_dir: &'static str,
+}
+
+const CLIENT_PORT: PortFlags = PortFlags {
+    cert: flags::CERT_FILE,
+    key: flags::KEY_FILE,
+    client_cert: flags::CLIENT_CERT_FILE,
+    client_key: flags::CLIENT_KEY_FILE,
+    ca: flags::TRUSTED_CA_FILE,
+    crl: flags::CLIENT_CRL_FILE,
+    client_cert_auth: flags::CLIENT_CERT_AUTH,
+    allowed_cn: flags::CLIENT_CERT_ALLOWED_CN,
+    allowed_hostname: flags::CLIENT_CERT_ALLOWED_HOSTNAME,
+    auto: flags::AUTO_TLS,
+    auto_dir: "fixtures/client",
+};
+
+const PEER_PORT: PortFlags = PortFlags {
+    cert: flags::PEER_CERT_FILE,
+    key: flags::PEER_KEY_FILE,
+    client_cert: flags::PEER_CLIENT_CERT_FILE,
+    client_key: flags::PEER_CLIENT_KEY_FILE,
+    ca: flags::PEER_TRUSTED_CA_FILE,
+    crl: flags::PEER_CRL_FILE,
+    client_cert_auth: flags::PEER_CLIENT_CERT_AUTH,
+    allowed_cn: flags::PEER_CERT_ALLOWED_CN,
+    allowed_hostname: flags::PEER_CERT_ALLOWED_HOSTNAME,
+    auto: flags::PEER_AUTO_TLS,
+    auto_dir: "fixtures/peer",
+};
 
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum TlsFlagError {
     #[error("--{given} needs --{missing} too")]
-    Incomplete { given: String, missing: String },
-    #[error("--{prefix}client-cert-auth needs --{prefix}trusted-ca-file to verify client certificates")]
-    NoAuthority { prefix: &'static str },
+    Incomplete { given: &'static str, missing: &'static str },
+    #[error("--{auth} needs --{ca} to verify client certificates")]
+    NoAuthority { auth: &'static str, ca: &'static str },
     #[error(
         "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
          --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
     )]
     AutoAndAuthority,
-    #[error("--{prefix}cert-allowed-cn and --{prefix}cert-allowed-hostname exclude each other; leave one out")]
-    TwoKindsOfNames { prefix: &'static str },
+    #[error("--{cn} and --{hostname} exclude each other; leave one out")]
+    TwoKindsOfNames { cn: &'static str, hostname: &'static str },
     #[error("--self-signed-cert-validity must be from 1 to {YEARS_MAX}")]
     Validity,
     #[error(transparent)]
@@ -35,7 +78,7 @@ pub enum TlsFlagError {
 }
 
 /// Dates after the year 9999 cannot be encoded in a certificate. This limit is well below.
-const YEARS_MAX: i128 = 1000;
+const YEARS_MAX: u64 = 1000;
 
 /// The TLS settings of the client port and the peer port.
 pub fn settings(
@@ -47,31 +90,23 @@ pub fn settings(
     let listening = [&server.listen_client, &server.listen_client_http, &server.listen_metrics];
     let client_urls: Vec<&ListenUrl> = listening.into_iter().flatten().collect();
     let peer_urls: Vec<&ListenUrl> = server.listen_peer.iter().collect();
-    let mut client = port_settings(settings, "", &client_urls, &protocols, warnings)?;
-    let mut peer = port_settings(settings, "peer-", &peer_urls, &protocols, warnings)?;
-    client.auto =
-        auto(settings, ("auto-tls", &GENERATED_CLIENT), server, &client_urls, &server.advertise_client_urls, &client, warnings)?;
-    peer.auto = auto(
-        settings,
-        ("peer-auto-tls", &GENERATED_PEER),
-        server,
-        &peer_urls,
-        &server.initial_advertise_peer_urls,
-        &peer,
-        warnings,
-    )?;
+    let mut client = port_settings(settings, &CLIENT_PORT, &client_urls, &protocols, warnings)?;
+    let mut peer = port_settings(settings, &PEER_PORT, &peer_urls, &protocols, warnings)?;
+    peer.skip_client_san = settings.get(flags::PEER_SKIP_CLIENT_SAN_VERIFICATION);
+    client.auto = auto(settings, &CLIENT_PORT, server, &client_urls, &server.advertise_client_urls, &client, warnings)?;
+    peer.auto = auto(settings, &PEER_PORT, server, &peer_urls, &server.initial_advertise_peer_urls, &peer, warnings)?;
     if peer.auto.is_some() && (peer.demands_certificates() || peer.crl.is_some()) {
         return Err(TlsFlagError::AutoAndAuthority);
     }
-    for (prefix, urls, tls) in [("", &client_urls, &client), ("peer-", &peer_urls, &peer)] {
+    for (port, urls, tls) in [(&CLIENT_PORT, &client_urls, &client), (&PEER_PORT, &peer_urls, &peer)] {
         if urls.iter().any(|url| url.tls) && tls.client_cert_auth && tls.ca.is_none() {
-            return Err(TlsFlagError::NoAuthority { prefix });
+            return Err(TlsFlagError::NoAuthority { auth: port.client_cert_auth.name, ca: port.ca.name });
         }
-        warn_of_plain_urls(prefix, urls, tls, warnings);
-        warn_of_unused_names(prefix, urls, tls, warnings);
+        warn_of_plain_urls(port, urls, tls, warnings);
+        warn_of_unused_names(port, urls, tls, warnings);
     }
     if server_name_by_domain(server) && peer.ca.is_none() {
-        peer.server_name = Some(settings.text("discovery-srv"));
+        peer.server_name = Some(settings.get(flags::DISCOVERY_SRV));
     }
     Ok((client, peer))
 }
@@ -79,34 +114,30 @@ pub fn settings(
 /// The TLS settings for connections to a discovery service.
 pub fn discovery(settings: &Settings) -> Result<ClientTlsSettings, TlsFlagError> {
     Ok(ClientTlsSettings {
-        identity: identity(settings, "discovery-cert", "discovery-key")?,
-        ca: path(settings, "discovery-cacert"),
+        identity: identity(settings, flags::DISCOVERY_CERT, flags::DISCOVERY_KEY)?,
+        ca: settings.get(flags::DISCOVERY_CACERT),
         server_name: None,
-        skip_verify: settings.bool("discovery-insecure-skip-tls-verify"),
+        skip_verify: settings.get(flags::DISCOVERY_INSECURE_SKIP_TLS_VERIFY),
         protocols: Protocols::default(),
     })
 }
 
 /// Whether endpoints of a discovery service without a scheme use TLS.
 pub fn discovery_by_default(settings: &Settings) -> bool {
-    let files = ["discovery-cert", "discovery-key", "discovery-cacert"];
-    !settings.bool("discovery-insecure-transport") || files.iter().any(|flag| !settings.text(flag).is_empty())
+    let files = [flags::DISCOVERY_CERT, flags::DISCOVERY_KEY, flags::DISCOVERY_CACERT];
+    !settings.get(flags::DISCOVERY_INSECURE_TRANSPORT) || files.iter().any(|flag| settings.get(*flag).is_some())
 }
 
 /// The TLS settings of one port. If none of its URLs uses TLS, errors in the flags become warnings,
 /// as in etcd.
 fn port_settings(
     settings: &Settings,
-    prefix: &'static str,
+    port: &PortFlags,
     urls: &[&ListenUrl],
     protocols: &Protocols,
     warnings: &mut Vec<String>,
 ) -> Result<TlsSettings, TlsFlagError> {
-    let flag = |name: &str| format!("{prefix}{name}");
-    // Flags about the clients of a port have another prefix.
-    let client_prefix = client_prefix(prefix);
-    let allowed = |what: &str| settings.list(&format!("{client_prefix}cert-allowed-{what}"));
-    let (allowed_cns, mut allowed_hostnames) = (allowed("cn"), allowed("hostname"));
+    let (allowed_cns, mut allowed_hostnames) = (settings.get(port.allowed_cn), settings.get(port.allowed_hostname));
     let is_secured = urls.iter().any(|url| url.tls);
     let mut warn_if_plain = |error: TlsFlagError| {
         if is_secured {
@@ -116,58 +147,56 @@ fn port_settings(
         Ok(())
     };
     if !allowed_cns.is_empty() && !allowed_hostnames.is_empty() {
-        warn_if_plain(TlsFlagError::TwoKindsOfNames { prefix: client_prefix })?;
+        warn_if_plain(TlsFlagError::TwoKindsOfNames { cn: port.allowed_cn.name, hostname: port.allowed_hostname.name })?;
         allowed_hostnames.clear();
     }
-    let shown = match identity(settings, &flag("cert-file"), &flag("key-file")) {
+    let shown = match identity(settings, port.cert, port.key) {
         Err(half) => warn_if_plain(half).map(|()| None)?,
         Ok(identity) => identity,
     };
     Ok(TlsSettings {
         identity: shown,
-        client_identity: identity(settings, &flag("client-cert-file"), &flag("client-key-file"))?,
-        ca: path(settings, &flag("trusted-ca-file")),
-        crl: path(settings, &format!("{client_prefix}crl-file")),
-        client_cert_auth: settings.bool(&flag("client-cert-auth")),
+        client_identity: identity(settings, port.client_cert, port.client_key)?,
+        ca: settings.get(port.ca),
+        crl: settings.get(port.crl),
+        client_cert_auth: settings.get(port.client_cert_auth),
         allowed_cns,
         allowed_hostnames,
-        skip_client_san: !prefix.is_empty() && settings.bool("peer-skip-client-san-verification"),
-        auto: None,
-        server_name: None,
         protocols: protocols.clone(),
+        ..TlsSettings::default()
     })
 }
 
-fn path(settings: &Settings, flag: &str) -> Option<PathBuf> {
-    Some(settings.text(flag)).filter(|path| !path.is_empty()).map(PathBuf::from)
-}
-
-fn identity(settings: &Settings, cert_flag: &str, key_flag: &str) -> Result<Option<IdentityFiles>, TlsFlagError> {
-    match (path(settings, cert_flag), path(settings, key_flag)) {
+fn identity(
+    settings: &Settings,
+    cert: &TypedFlag<OptionalPath>,
+    key: &TypedFlag<OptionalPath>,
+) -> Result<Option<IdentityFiles>, TlsFlagError> {
+    match (settings.get(cert), settings.get(key)) {
         (Some(cert), Some(key)) => Ok(Some(IdentityFiles { cert, key })),
         (None, None) => Ok(None),
-        (Some(_), None) => Err(TlsFlagError::Incomplete { given: cert_flag.to_owned(), missing: key_flag.to_owned() }),
-        (None, Some(_)) => Err(TlsFlagError::Incomplete { given: key_flag.to_owned(), missing: cert_flag.to_owned() }),
+        (Some(_), None) => Err(TlsFlagError::Incomplete { given: cert.name, missing: key.name }),
+        (None, Some(_)) => Err(TlsFlagError::Incomplete { given: key.name, missing: cert.name }),
     }
 }
 
 fn auto(
     settings: &Settings,
-    (flag, place): (&str, &[&str]),
+    port: &PortFlags,
     server: &ServerConfig,
     listening: &[&ListenUrl],
     advertised: &[String],
     tls: &TlsSettings,
     warnings: &mut Vec<String>,
 ) -> Result<Option<AutoTls>, TlsFlagError> {
-    if !settings.bool(flag) {
+    if !settings.get(port.auto) {
         return Ok(None);
     }
     if tls.identity.is_some() {
-        warnings.push(format!("--{flag} has no effect: a certificate is configured"));
+        warnings.push(format!("--{} has no effect: a certificate is configured", port.auto.name));
         return Ok(None);
     }
-    let years = settings.number("self-signed-cert-validity");
+    let years = settings.get(flags::SELF_SIGNED_CERT_VALIDITY);
     let validity_years = u32::try_from(years).ok().filter(|_| (1..=YEARS_MAX).contains(&years)).ok_or(TlsFlagError::Validity)?;
     let mut hosts = vec!["localhost".to_owned()];
     hosts.extend(listening.iter().filter_map(|url| match &url.address {
@@ -180,18 +209,15 @@ fn auto(
     }));
     hosts.sort();
     hosts.dedup();
-    let dir = place.iter().fold(server.data_dir.clone(), |dir, name| dir.join(Path::new(name)));
-    Ok(Some(AutoTls { dir, hosts, validity_years }))
+    Ok(Some(AutoTls { dir: server.data_dir.join(port.auto_dir), hosts, validity_years }))
 }
 
 /// Warns of URLs without TLS although TLS flags are set.
-fn warn_of_plain_urls(prefix: &str, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
+fn warn_of_plain_urls(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
     for url in urls.iter().filter(|url| !url.tls) {
         if tls.can_serve() {
-            let url = &url.text;
-            warnings.push(format!(
-                "{url} is served without TLS, though --{prefix}cert-file or --{prefix}auto-tls is set; https:// would use it"
-            ));
+            let (url, cert, auto) = (&url.text, port.cert.name, port.auto.name);
+            warnings.push(format!("{url} is served without TLS, though --{cert} or --{auto} is set; https:// would use it"));
         }
         if tls.demands_certificates() {
             let url = &url.text;
@@ -200,21 +226,13 @@ fn warn_of_plain_urls(prefix: &str, urls: &[&ListenUrl], tls: &TlsSettings, warn
     }
 }
 
-/// The prefix of the flags about the clients of a port.
-fn client_prefix(prefix: &'static str) -> &'static str {
-    if prefix.is_empty() { "client-" } else { prefix }
-}
-
 /// Warns of allowed names without authorities: then no client certificate is requested, so the
 /// names have no effect.
-fn warn_of_unused_names(prefix: &'static str, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
+fn warn_of_unused_names(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
     let has_names = !tls.allowed_cns.is_empty() || !tls.allowed_hostnames.is_empty();
     if has_names && tls.ca.is_none() && urls.iter().any(|url| url.tls) {
-        let client_prefix = client_prefix(prefix);
-        warnings.push(format!(
-            "--{client_prefix}cert-allowed-cn and --{client_prefix}cert-allowed-hostname have no effect without --{prefix}trusted-ca-file: \
-             no certificate is required"
-        ));
+        let (cn, hostname, ca) = (port.allowed_cn.name, port.allowed_hostname.name, port.ca.name);
+        warnings.push(format!("--{cn} and --{hostname} have no effect without --{ca}: no certificate is required"));
     }
 }
 
@@ -226,15 +244,15 @@ fn server_name_by_domain(server: &ServerConfig) -> bool {
 }
 
 fn protocols(settings: &Settings, warnings: &mut Vec<String>) -> Result<Protocols, TlsFlagError> {
-    let version = |flag: &str| match settings.text(flag).as_str() {
+    let version = |flag: &TypedFlag<String>| match settings.get(flag).as_str() {
         "TLS1.2" => Some(TlsVersion::Tls12),
         "TLS1.3" => Some(TlsVersion::Tls13),
         _ => None,
     };
     let protocols = Protocols {
-        min: version("tls-min-version").unwrap_or_default(),
-        max: version("tls-max-version"),
-        cipher_suites: settings.list("cipher-suites"),
+        min: version(flags::TLS_MIN_VERSION).unwrap_or_default(),
+        max: version(flags::TLS_MAX_VERSION),
+        cipher_suites: settings.get(flags::CIPHER_SUITES),
     };
     for suite in protocols.check()? {
         warnings.push(format!("--cipher-suites: {suite} is insecure and is ignored"));

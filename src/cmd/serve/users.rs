@@ -6,12 +6,13 @@ use thiserror::Error;
 
 use super::{
     super::gotext::{from_nanos, parse_nanos},
+    flags,
     settings::Settings,
 };
 use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
 /// The costs that bcrypt supports. Others mean the default. Source: etcd.
-const BCRYPT_COSTS: std::ops::RangeInclusive<i128> = 4..=31;
+const BCRYPT_COSTS: std::ops::RangeInclusive<u64> = 4..=31;
 /// Default validity of a JWT. Source: etcd.
 const JWT_TTL: Duration = Duration::from_secs(300);
 
@@ -33,7 +34,7 @@ pub enum UserFlagError {
 /// The settings for authentication and audit.
 pub fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<AuthConfig, UserFlagError> {
     let default = AuthConfig::default();
-    let cost = settings.number("bcrypt-cost");
+    let cost = settings.get(flags::BCRYPT_COST);
     let bcrypt_cost = if BCRYPT_COSTS.contains(&cost) {
         u32::try_from(cost).expect("between 4 and 31")
     } else {
@@ -41,14 +42,14 @@ pub fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<Au
         default.bcrypt_cost
     };
     Ok(AuthConfig {
-        tokens: tokens(&settings.text("auth-token"), warnings)?,
-        token_ttl: match u64::try_from(settings.number("auth-token-ttl")).unwrap_or(u64::MAX) {
+        tokens: tokens(&settings.get(flags::AUTH_TOKEN), warnings)?,
+        token_ttl: match settings.get(flags::AUTH_TOKEN_TTL) {
             0 => default.token_ttl,
             secs => Duration::from_secs(secs),
         },
         bcrypt_cost,
-        certificates_name_users: settings.bool("client-cert-auth"),
-        audit: match settings.text("audit-log").as_str() {
+        certificates_name_users: settings.get(flags::CLIENT_CERT_AUTH),
+        audit: match settings.get(flags::AUDIT_LOG).as_str() {
             "" => None,
             "stderr" => Some(AuditTarget::Stderr),
             path => Some(AuditTarget::File(path.into())),
