@@ -1,6 +1,6 @@
 //! `--output`: writes rows in a layout, page by page, so that lists of any length fit in memory.
 
-use super::{Decode, Row, aligned::Aligned, yaml};
+use super::{Decode, Row, table::PagedTable, yaml};
 use crate::cmd::gotext::quote;
 use serde::{Serialize, Serializer};
 use std::io::{self, Write};
@@ -21,7 +21,7 @@ pub enum Layout {
 pub struct RowWriter {
     /// The columns of the last title line.
     names: Vec<String>,
-    table: Aligned,
+    table: PagedTable,
     is_list_open: bool,
 }
 
@@ -34,7 +34,7 @@ impl RowWriter {
             if layout == Layout::Csv {
                 write_csv(out, &names)?;
             }
-            (self.names, self.table) = (names, Aligned::default());
+            (self.names, self.table) = (names, PagedTable::default());
         }
         if layout == Layout::Table {
             let width = console::Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| columns.into());

@@ -20,7 +20,6 @@
 //! output.result("Moved 3 keys", row!["keys" => 3])                    a sentence, or a row with -o
 //! ```
 
-mod aligned;
 mod auth;
 mod cell;
 mod decode;
