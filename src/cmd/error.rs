@@ -14,7 +14,7 @@ pub fn note(text: impl fmt::Display) {
 pub enum Kind {
     /// A refusal by the server, or any failure without a separate class.
     General,
-    /// No connection, or a failed lease request. etcdctl also exits with this code when it crashes.
+    /// No connection, or a failed lease request.
     Connection,
     /// A mistake on the command line of a command that etcdctl does not have.
     Usage,

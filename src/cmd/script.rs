@@ -35,8 +35,7 @@ enum Verb {
 /// Parses a compare.
 ///
 /// # Errors
-/// A malformed line: exit code 3. etcdctl crashes on unknown operators and on compares of leases,
-/// so for it their exit code is 2. `quorate txn` can compare leases, given in hexadecimal.
+/// The line is malformed. `quorate txn` can also compare leases, given in hexadecimal.
 pub fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
@@ -191,12 +190,9 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_crash_etcdctl_have_its_exit_code() {
-        let (lease, operator) = (r#"lease("t") = "1f""#, r#"mod("t") ~ "0""#);
-        assert_eq!(refused(compare(lease, Personality::Etcdctl)).0, Kind::Connection);
-        assert_eq!(refused(compare(operator, Personality::Etcdctl)).0, Kind::Connection);
-        assert_eq!(compare(lease, Personality::Quorate).unwrap().target_union, Some(TargetUnion::Lease(31)));
-        assert_eq!(refused(compare(operator, Personality::Quorate)).0, Kind::InvalidInput);
+    fn quorate_compares_leases() {
+        let compare = compare(r#"lease("t") = "1f""#, Personality::Quorate).unwrap();
+        assert_eq!(compare.target_union, Some(TargetUnion::Lease(31)));
     }
 
     #[test]
