@@ -1,4 +1,4 @@
-//! `generate`: writes the completion scripts, the manual pages and `docs/cli.md`.
+//! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and `docs/openapi.json`.
 
 use super::{
     Personality, completion, definitions,
@@ -21,6 +21,14 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum What {
+    /// Update all generated files in a checkout of Quorate's source
+    ///
+    /// These are completions/, man/, docs/cli.md and docs/openapi.json. Manual pages of commands that no longer exist are deleted.
+    All {
+        /// Root directory of the checkout
+        #[arg(id = "DIR")]
+        directory: String,
+    },
     /// Write the completion scripts of all shells
     Completions {
         /// Directory to write to, created if it is missing
@@ -46,12 +54,31 @@ impl Cli {
     /// The directory cannot be written: exit code 6.
     pub fn run(self) -> Result<ExitCode, CliError> {
         match self.what {
+            What::All { directory } => update_checkout(Path::new(&directory))?,
             What::Completions { directory } => write(Path::new(&directory), &completions())?,
-            What::Docs { directory } => write(Path::new(&directory), &vec![("cli.md".into(), reference().into())])?,
+            What::Docs { directory } => write(Path::new(&directory), &vec![reference()])?,
             What::Man { directory } => write(Path::new(&directory), &manual()?)?,
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Returns all generated files of the repository, by directory.
+fn all() -> Result<[(&'static str, Files); 3], CliError> {
+    let docs = vec![reference(), ("openapi.json".into(), quorate_core::openapi_document().into())];
+    Ok([("completions", completions()), ("docs", docs), ("man", manual()?)])
+}
+
+fn update_checkout(root: &Path) -> Result<(), CliError> {
+    let man = root.join("man");
+    for entry in fs::read_dir(&man).map_err(CliError::of_file(&man))? {
+        let path = entry?.path();
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        if name.starts_with("quorate-") && path.extension() == Some("1".as_ref()) {
+            fs::remove_file(&path).map_err(CliError::of_file(&path))?;
+        }
+    }
+    all()?.iter().try_for_each(|(directory, files)| write(&root.join(directory), files))
 }
 
 fn write(directory: &Path, files: &Files) -> Result<(), CliError> {
@@ -70,10 +97,10 @@ fn completions() -> Files {
     completion::SHELLS.map(|shell| (shell.file.to_owned(), shell.script.into())).into()
 }
 
-fn reference() -> String {
+fn reference() -> (String, Vec<u8>) {
     let mut root = definitions(Personality::Quorate);
     root.build();
-    help::reference::markdown(&root)
+    ("cli.md".into(), help::reference::markdown(&root).into())
 }
 
 /// One page for the program, and one for each command and subcommand.
@@ -106,34 +133,30 @@ fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
-    fn compare(directory: &str, files: Files) {
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
-        let names: BTreeSet<_> = files.iter().map(|(name, _)| name.clone()).collect();
-        let present: BTreeSet<_> =
-            fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-        assert_eq!(names, present, "run `quorate generate` for {}", directory.display());
-        for (name, content) in files {
-            let text = String::from_utf8(content).unwrap();
-            let committed = fs::read_to_string(directory.join(&name)).unwrap();
-            assert!(text == committed, "{name} is stale: run `quorate generate` for {}", directory.display());
+    const REMEDY: &str = "run `cargo run -- generate all .`";
+
+    #[test]
+    fn committed_files_are_current() {
+        for (directory, files) in all().unwrap() {
+            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
+            for (name, content) in &files {
+                let is_current = fs::read(path.join(name)).is_ok_and(|committed| committed == *content);
+                assert!(is_current, "{directory}/{name} is stale: {REMEDY}");
+            }
+            // Only docs/ also has files that are written by hand.
+            if directory != "docs" {
+                assert_eq!(fs::read_dir(path).unwrap().count(), files.len(), "{directory}/ has obsolete files: {REMEDY}");
+            }
         }
     }
 
     #[test]
-    fn committed_reference_is_current() {
-        let committed = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/cli.md")).unwrap();
-        assert!(committed == reference(), "run `quorate generate docs docs`");
-    }
-
-    #[test]
-    fn committed_completions_are_current() {
-        compare("completions", completions());
-    }
-
-    #[test]
-    fn committed_manual_pages_are_current() {
-        compare("man", manual().unwrap());
+    fn update_deletes_only_obsolete_manual_pages() {
+        let checkout = tempfile::tempdir().unwrap();
+        let man = checkout.path().join("man");
+        write(&man, &vec![("quorate-old.1".into(), Vec::new()), ("other.1".into(), Vec::new())]).unwrap();
+        update_checkout(checkout.path()).unwrap();
+        assert_eq!(["quorate-old.1", "other.1", "quorate-put.1"].map(|name| man.join(name).exists()), [false, true, true]);
     }
 }

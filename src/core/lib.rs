@@ -9,6 +9,7 @@
 //! | [`offline`] | backups, recovery and defragmentation while no server runs |
 //! | [`security`] | TLS for clients and proxies, and the settings for users |
 //! | [`clock`], [`limits`], [`message_json`] | the time, the limits and versions, messages as JSON |
+//! | [`openapi_document`] | the description of the JSON gateway |
 //! | [`parts`] | the inner parts of a member, only for the simulator and the disk tests |
 //!
 //! # Layers
@@ -48,3 +49,5 @@ mod listener;
 mod peer;
 mod server;
 mod watch;
+
+pub use api::json_gateway::openapi::document as openapi_document;

@@ -20,7 +20,7 @@
 mod errors;
 mod large_responses;
 mod metadata;
-mod openapi;
+pub(crate) mod openapi;
 mod requests;
 mod responses;
 mod routes;

@@ -1,6 +1,7 @@
 //! The OpenAPI document of the gateway, made from the descriptors of the client API.
 //!
-//! The server returns it at [`PATH`], and `docs/openapi.json` has a copy.
+//! The server returns it at [`PATH`], and `docs/openapi.json` has a copy, which
+//! `quorate generate all` writes.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -20,8 +21,8 @@ const ABOUT: &str = "The client API as JSON. Bytes are base64, and 64-bit intege
                      Fields with their default value are left out.";
 const STREAM: &str = "A line for each response, and for an error at the end.";
 
-/// Returns the document.
-pub(crate) fn document() -> &'static str {
+/// Returns the OpenAPI document of the JSON gateway.
+pub fn document() -> &'static str {
     static DOCUMENT: LazyLock<String> = LazyLock::new(|| format!("{:#}\n", build()));
     &DOCUMENT
 }
@@ -139,16 +140,7 @@ impl Types {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs, path::Path};
-
     use super::*;
-
-    #[test]
-    fn committed_document_is_current() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/openapi.json");
-        let is_current = fs::read_to_string(path).is_ok_and(|committed| committed == document());
-        assert!(is_current, "run a server and `curl localhost:2379{PATH} -o docs/openapi.json`");
-    }
 
     #[test]
     fn every_reference_has_a_schema() {
