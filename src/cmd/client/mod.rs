@@ -23,6 +23,7 @@ use super::{
     rpc_error,
 };
 pub use address::{address, discover_endpoints};
+use futures_util::future::BoxFuture;
 pub use http_page::fetch_page;
 use login::Login;
 use parking_lot::Mutex;
@@ -218,9 +219,10 @@ impl Client {
     /// [`RpcError`].
     pub async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, RpcError>
     where
-        Q: Clone,
-        F: Fn(Connection, Request<Q>) -> Fut,
-        Fut: Future<Output = Result<Response<A>, Status>>,
+        Q: Clone + Sync,
+        A: Send,
+        F: Fn(Connection, Request<Q>) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<A>, Status>> + Send,
     {
         self.call_until(Some(self.deadline()), retry, message, rpc).await
     }
@@ -238,10 +240,30 @@ impl Client {
         rpc: F,
     ) -> Result<A, RpcError>
     where
-        Q: Clone,
-        F: Fn(Connection, Request<Q>) -> Fut,
-        Fut: Future<Output = Result<Response<A>, Status>>,
+        Q: Clone + Sync,
+        A: Send,
+        F: Fn(Connection, Request<Q>) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<A>, Status>> + Send,
     {
+        // This function is compiled once for each caller. So it only hides the types of the request
+        // and the response, and leaves the work to a function that is not generic.
+        let response = &Mutex::new(None);
+        let send = |connection, request: Request<()>| {
+            let sent = rpc(connection, request.map(|()| message.clone()));
+            Box::pin(async move { sent.await.map(|received| *response.lock() = Some(received.into_inner())) }) as BoxFuture<'_, _>
+        };
+        let sending: BoxFuture<'_, _> = Box::pin(self.send_with_retries(deadline, retry, &send));
+        sending.await?;
+        Ok(response.lock().take().expect("a successful attempt stores its response"))
+    }
+
+    /// Calls `rpc` until it succeeds or must not be repeated. `rpc` adds the message to the request.
+    async fn send_with_retries<'a>(
+        &self,
+        deadline: Option<Instant>,
+        retry: Retry,
+        rpc: &(dyn Fn(Connection, Request<()>) -> BoxFuture<'a, Result<(), Status>> + Sync),
+    ) -> Result<(), RpcError> {
         let (mut attempt, mut logins) = (0, 0);
         loop {
             attempt += 1;
@@ -251,7 +273,7 @@ impl Client {
                 return Err(RpcError::Login(Box::new(status)));
             }
             let send = |connection| {
-                let mut request = Request::new(message.clone());
+                let mut request = Request::new(());
                 announce_version(&mut request);
                 if let Some(deadline) = deadline {
                     request.set_timeout(deadline.saturating_duration_since(Instant::now()));
@@ -271,9 +293,9 @@ impl Client {
                 None => send(connection).await,
             };
             let status = match answer {
-                Ok(answer) => {
+                Ok(()) => {
                     self.state.lock().has_response = true;
-                    return Ok(answer.into_inner());
+                    return Ok(());
                 }
                 Err(status) => status,
             };

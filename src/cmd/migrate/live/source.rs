@@ -156,10 +156,10 @@ impl Source {
         Ok(raised.into_iter().filter(|alarm| alarm.alarm() == kind).map(|alarm| alarm.member_id).collect())
     }
 
-    async fn ask<Q: Clone, A, F, Fut>(&self, request: Q, rpc: F) -> Result<A, RpcError>
+    async fn ask<Q: Clone + Sync, A: Send, F, Fut>(&self, request: Q, rpc: F) -> Result<A, RpcError>
     where
-        F: Fn(Connection, tonic::Request<Q>) -> Fut,
-        Fut: Future<Output = Result<tonic::Response<A>, Status>>,
+        F: Fn(Connection, tonic::Request<Q>) -> Fut + Sync,
+        Fut: Future<Output = Result<tonic::Response<A>, Status>> + Send,
     {
         self.client.call_until(Some(Instant::now() + PATIENCE), Retry::Idempotent, request, rpc).await
     }
