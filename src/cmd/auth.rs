@@ -1,6 +1,6 @@
 //! `auth`: enables and disables authentication, and shows whether it is enabled.
 
-use super::{
+use super::support::{
     client::Retry,
     context::{Context, Session},
     error::CliError,

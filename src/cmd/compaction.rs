@@ -1,6 +1,6 @@
 //! `compaction`: removes old history.
 
-use super::{
+use super::support::{
     client::Retry,
     context::Context,
     error::{CliError, Kind},

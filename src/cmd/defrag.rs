@@ -1,13 +1,15 @@
 //! `defrag`: returns unused space of the database file to the file system, member by member.
 
 use super::{
-    args::unused_args::UnusedArgs,
-    client::{Client, Retry},
-    context::Context,
     endpoint::endpoints,
-    error::{CliError, Kind, note},
-    gotext::{format_duration, human_bytes},
-    output::{Cell, Output, row},
+    support::{
+        args::unused_args::UnusedArgs,
+        client::{Client, Retry},
+        context::Context,
+        error::{CliError, Kind, note},
+        gotext::{format_duration, human_bytes},
+        output::{Cell, Output, row},
+    },
 };
 use quorate_core::offline::defragment::defragment;
 use quorate_proto::etcdserverpb::DefragmentRequest;

@@ -1,6 +1,6 @@
 //! `del`: deletes a key or a range.
 
-use super::{
+use super::support::{
     args::extensions,
     client::Retry,
     context::{Context, Session},

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use quorate_proto::etcdserverpb::{DowngradeRequest, downgrade_request::DowngradeAction};
 
-use super::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, key, output::Reply};
+use super::support::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, key, output::Reply};
 
 /// Prepare the cluster for members of the previous minor version
 #[derive(Clone, Debug, clap::Subcommand)]

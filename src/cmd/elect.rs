@@ -1,6 +1,6 @@
 //! `elect`: campaigns for leadership and leads until a signal, or prints who leads.
 
-use super::{
+use super::support::{
     client::{Connection, Retry, RpcError},
     context::{Context, Session},
     coordination::{self, Signals},

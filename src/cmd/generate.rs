@@ -1,9 +1,8 @@
 //! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and `docs/openapi.json`.
 
 use super::{
-    Personality, completion, definitions,
-    error::{CliError, Kind},
-    help,
+    Personality, completion, definitions, help,
+    support::error::{CliError, Kind},
 };
 use clap::{Command, Parser, Subcommand};
 use std::{fs, path::Path, process::ExitCode};

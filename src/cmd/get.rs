@@ -2,13 +2,15 @@
 
 use super::{
     Personality,
-    client::{Connection, Retry},
-    context::Context,
-    error::{CliError, Kind},
-    gotext::{NumberError, parse_int, quote},
-    key,
-    keys::scan::Scan,
-    output::{Format, Reply, Row, key_row, row},
+    support::{
+        client::{Connection, Retry},
+        context::Context,
+        error::{CliError, Kind},
+        gotext::{NumberError, parse_int, quote},
+        key,
+        keys::scan::Scan,
+        output::{Format, Reply, Row, key_row, row},
+    },
 };
 use quorate_proto::etcdserverpb::{
     RangeRequest, RangeResponse,

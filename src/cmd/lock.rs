@@ -2,14 +2,16 @@
 
 use super::{
     Personality,
-    args::extensions,
-    client::{Client, Connection},
-    context::{Context, Session},
-    coordination::{self, Lease, Signals},
-    error::{CliError, Kind, note},
-    gotext::{NumberError, parse_int, quote},
-    key,
-    output::{self, Format, Reply},
+    support::{
+        args::extensions,
+        client::{Client, Connection},
+        context::{Context, Session},
+        coordination::{self, Lease, Signals},
+        error::{CliError, Kind, note},
+        gotext::{NumberError, parse_int, quote},
+        key,
+        output::{self, Format, Reply},
+    },
 };
 use bytes::Bytes;
 use quorate_proto::v3lockpb::{LockRequest, LockResponse};
@@ -222,7 +224,7 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::{Personality, script};
+    use crate::cmd::{Personality, txn::script};
     use quorate_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 
     #[test]

@@ -11,14 +11,17 @@ use quorate_proto::{
 };
 
 use super::{
-    args::global::Global,
-    client::{Client, Retry, RpcError},
-    context::Context,
-    error::{CliError, Kind, note},
-    gotext::parse_bool,
-    key, output, rpc_error,
     snapshot::restore::number,
-    watch::{args::Watch, stream::Watcher},
+    support::{
+        args::global::Global,
+        client::{Client, Retry, RpcError},
+        context::Context,
+        error::{CliError, Kind, note},
+        gotext::parse_bool,
+        key, output, rpc_error,
+        watcher::Watcher,
+    },
+    watch::args::Watch,
 };
 
 /// Keys that the first copy reads at a time.

@@ -21,72 +21,76 @@
 #![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
 
 mod alarm;
-mod args;
 mod auth;
-pub mod bench;
+mod bench;
+mod benchmark;
+mod cas;
 mod cert;
-mod client;
+mod check;
 mod compaction;
 mod completion;
-mod context;
-mod coordination;
 mod defrag;
 mod del;
+mod diff;
 mod discovery;
 mod doctor;
 mod downgrade;
+mod du;
+mod edit;
 mod elect;
 mod endpoint;
-mod error;
 mod etcdutl;
+mod export;
+mod gateway;
 mod generate;
 mod get;
-mod gotext;
+mod grpc_proxy;
 mod help;
-mod key;
-mod keys;
+mod import;
 mod lease;
 mod lock;
+mod log;
+mod ls;
 mod make_mirror;
 mod member;
 mod migrate;
 mod move_leader;
-mod name_server;
 mod options;
-mod output;
-mod overview;
-mod proxy;
 mod put;
+mod quota;
 mod recover;
 mod role;
-mod rpc_error;
-mod script;
-pub mod serve;
+mod serve;
 mod shell;
 mod snapshot;
 mod status;
-mod storage;
-mod storage_version;
-mod terminal;
+mod support;
+mod top;
+mod tree;
 mod txn;
 mod user;
 mod version;
+mod wait;
 mod watch;
 
-use args::{
-    command_line::{self, Line},
-    extensions,
-    global::{self, Global},
-};
 use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
-use context::Context;
-use error::{CliError, Kind, note};
 use futures_util::future::LocalBoxFuture;
 use std::{
     env,
     ffi::{OsStr, OsString},
     path::Path,
     process::ExitCode,
+};
+use support::{
+    args::{
+        command_line::{self, Line},
+        extensions,
+        global::{self, Global},
+    },
+    client,
+    context::Context,
+    error::{CliError, Kind, note},
+    key, output,
 };
 
 /// The program whose command-line conventions apply.
@@ -131,7 +135,7 @@ enum Verb {
     Txn(txn::Args),
     Watch(watch::Args),
     #[command(flatten)]
-    Keys(keys::Verb),
+    Keys(support::keys::Verb),
     Shell(shell::Args),
     Compaction(compaction::Args),
     #[command(subcommand)]
@@ -145,10 +149,10 @@ enum Verb {
     #[command(subcommand)]
     Alarm(alarm::Verb),
     Defrag(defrag::Args),
-    Du(storage::du::Args),
-    Top(storage::top::Args),
+    Du(du::Args),
+    Top(top::Args),
     #[command(subcommand)]
-    Quota(storage::quota::Verb),
+    Quota(quota::Verb),
     #[command(subcommand)]
     Snapshot(snapshot::Verb),
     #[command(subcommand)]
@@ -167,7 +171,7 @@ enum Verb {
     Lock(lock::Args),
     Elect(elect::Args),
     #[command(subcommand)]
-    Check(bench::check::Verb),
+    Check(check::Verb),
     Version(version::Args),
     Options(options::Args),
     Completion(completion::Args),
@@ -195,7 +199,7 @@ fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
             _ => serve::run(serve::Program::Etcd, args),
         }),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
-        "benchmark" => Some(bench::benchmark::run(args).unwrap_or_else(|error| error.report())),
+        "benchmark" => Some(benchmark::run(args).unwrap_or_else(|error| error.report())),
         "etcdutl"
             if let [request, text] = args
                 && request == completion::REQUEST =>
@@ -229,8 +233,8 @@ fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
     let done = match name {
         "serve" => return serve::run(serve::Program::Quorate, args),
         "bench" => read_tool(args, bench::Cli::run),
-        "gateway" => read_tool(args, proxy::gateway::Cli::run),
-        "grpc-proxy" => read_tool(args, proxy::grpc::Cli::run),
+        "gateway" => read_tool(args, gateway::Cli::run),
+        "grpc-proxy" => read_tool(args, grpc_proxy::Cli::run),
         "cert" => read_tool(args, cert::Cli::run),
         "recover" => read_tool(args, recover::Cli::run),
         _ => read_tool(args, generate::Cli::run),
@@ -308,7 +312,7 @@ fn commands(personality: Personality) -> Command {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || keys::Verb::has_subcommand(name)
+        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || support::keys::Verb::has_subcommand(name)
     });
     let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace", "repair"]))
@@ -325,8 +329,8 @@ fn definitions(personality: Personality) -> Command {
     if personality == Personality::Quorate {
         let root = root.subcommands([
             serve::command(),
-            proxy::gateway::Cli::command(),
-            proxy::grpc::Cli::command(),
+            gateway::Cli::command(),
+            grpc_proxy::Cli::command(),
             bench::Cli::command(),
             recover::Cli::command(),
             cert::Cli::command(),

@@ -1,13 +1,16 @@
 //! `move-leader`: transfers leadership to another member.
 
 use super::{
-    args::extensions,
-    client::{Client, Retry},
-    context::Context,
-    error::{CliError, Kind},
-    gotext::parse_uint,
-    key, member,
-    output::Reply,
+    member,
+    support::{
+        args::extensions,
+        client::{Client, Retry},
+        context::Context,
+        error::{CliError, Kind},
+        gotext::parse_uint,
+        key,
+        output::Reply,
+    },
 };
 use quorate_proto::etcdserverpb::{MoveLeaderRequest, StatusRequest};
 use std::ffi::OsString;

@@ -2,12 +2,14 @@
 
 use super::{
     Personality,
-    args::{
-        global::{self, Global},
-        unused_args::UnusedArgs,
+    support::{
+        args::{
+            global::{self, Global},
+            unused_args::UnusedArgs,
+        },
+        error::CliError,
+        output,
     },
-    error::CliError,
-    output,
 };
 use clap::{Args as _, Command};
 

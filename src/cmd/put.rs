@@ -1,6 +1,6 @@
 //! `put`: writes one key.
 
-use super::{
+use super::support::{
     args::extensions,
     client::{Client, Retry},
     context::{Context, Session},

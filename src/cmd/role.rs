@@ -1,6 +1,6 @@
 //! `role`: manages roles and their permissions.
 
-use super::{
+use super::support::{
     client::Retry,
     context::Context,
     error::CliError,

@@ -8,17 +8,17 @@ use std::{
 use console::{Color, style};
 use serde_json::Value;
 
-use super::{
+use super::support::{
+    cluster::{
+        overview,
+        status::StatusCollector,
+        view::{MemberView, View},
+    },
     context::Context,
     coordination::Signals,
     error::{CliError, Kind, note},
     gotext::{format_duration, parse_duration},
-    member::{
-        cluster_status::StatusCollector,
-        view::{MemberView, View},
-    },
     output::{self, Cell, Row, row},
-    overview,
 };
 
 /// Default timeout while watching, so that a silent member does not stall the page.

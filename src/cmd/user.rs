@@ -1,6 +1,6 @@
 //! `user`: manages users, their passwords and their roles.
 
-use super::{
+use super::support::{
     client::Retry,
     context::Context,
     error::{CliError, Kind},
@@ -28,7 +28,7 @@ pub enum Verb {
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input
         #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true,
-              default_value = "true", default_missing_value = "true", value_parser = super::gotext::parse_bool)]
+              default_value = "true", default_missing_value = "true", value_parser = super::support::gotext::parse_bool)]
         interactive: bool,
         /// Password of the new user
         #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
@@ -69,7 +69,7 @@ pub enum Verb {
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input
         #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true,
-              default_value = "true", default_missing_value = "true", value_parser = super::gotext::parse_bool)]
+              default_value = "true", default_missing_value = "true", value_parser = super::support::gotext::parse_bool)]
         interactive: bool,
     },
     /// Grant a role to a user

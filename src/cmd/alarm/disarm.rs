@@ -1,7 +1,7 @@
 //! `alarm disarm`: deactivates all alarms, one by one.
 
 use super::alarms;
-use crate::cmd::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, output::Reply};
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
 /// Disarm all alarms

@@ -1,6 +1,6 @@
 //! `alarm list`.
 
-use crate::cmd::{
+use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, Retry, RpcError},
     context::Context,

@@ -5,7 +5,7 @@ mod list;
 
 pub use list::alarms;
 
-use super::{context::Context, error::CliError};
+use super::support::{context::Context, error::CliError};
 
 /// List and disarm alarms
 #[derive(Clone, Debug, clap::Subcommand)]

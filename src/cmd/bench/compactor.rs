@@ -6,7 +6,7 @@ use futures_util::future::LocalBoxFuture;
 use quorate_proto::etcdserverpb::{CompactionRequest, RangeResponse};
 
 use super::{flags::parse_duration, method, pool::Pool, report::Report, requests, tally::Tally, wire::Failure};
-use crate::cmd::rpc_error::REQUIRED_COMPACTED;
+use crate::cmd::support::rpc_error::REQUIRED_COMPACTED;
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct CompactArgs {

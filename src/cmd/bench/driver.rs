@@ -23,7 +23,7 @@ use super::{
     usage::Meter,
     wire::{Caller, Failure},
 };
-use crate::cmd::coordination::Signals;
+use crate::cmd::support::coordination::Signals;
 
 /// A request that needs several calls, or the content of a response. It gets the number of its
 /// client.

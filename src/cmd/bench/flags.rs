@@ -12,7 +12,7 @@ use super::{
     progress::Progress,
     wire::Endpoint,
 };
-use crate::cmd::{gotext::parse_nanos, terminal};
+use crate::cmd::support::{gotext::parse_nanos, terminal};
 use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 /// Number of requests if neither a total nor a duration is given.

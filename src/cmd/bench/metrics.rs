@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Context;
 
 use super::usage::ServerUsage;
-use crate::cmd::client::fetch_page;
+use crate::cmd::support::client::fetch_page;
 use quorate_core::security::tls::{ClientTls, connect::Connector};
 
 /// Returns what the server at `url` has used since its start.

@@ -18,31 +18,29 @@
 
 #![expect(clippy::disallowed_methods, reason = "a load generator measures time")]
 
-pub(super) mod benchmark;
-pub(super) mod check;
 mod compactor;
-mod driver;
+pub mod driver;
 mod events;
-mod flags;
+pub mod flags;
 mod formats;
-mod keys;
+pub mod keys;
 mod kubernetes;
 mod lease;
 mod login;
 mod method;
-mod metrics;
+pub mod metrics;
 mod mutex;
 mod mvcc;
-mod pace;
+pub mod pace;
 mod pool;
-mod progress;
+pub mod progress;
 mod put;
 mod range;
 mod report;
-mod requests;
+pub mod requests;
 mod stm;
 mod suite;
-mod tally;
+pub mod tally;
 mod timeline;
 mod token;
 mod txn;
@@ -52,7 +50,7 @@ mod versus;
 mod watch;
 mod watch_get;
 mod watch_latency;
-mod wire;
+pub mod wire;
 
 #[cfg(test)]
 mod tests;
@@ -72,7 +70,7 @@ use pool::Pool;
 use progress::Progress;
 use report::Report;
 
-use super::error::{CliError, Kind};
+use super::support::error::{CliError, Kind};
 
 /// Measure a server: throughput, latency, processor time, memory
 ///
@@ -109,7 +107,7 @@ enum OperationArgs {
 }
 
 /// Takes the cluster from the variables of the other commands, unless the line names one or needs none.
-pub(super) fn add_environment(line: &mut super::args::command_line::Line) {
+pub(super) fn add_environment(line: &mut super::support::args::command_line::Line) {
     if line.has("endpoints") || line.path == ["suite"] || line.path == ["mvcc", "put"] {
         return;
     }

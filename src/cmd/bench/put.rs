@@ -16,7 +16,7 @@ use super::{
     pool::Pool,
     report::Report,
 };
-use crate::cmd::gotext::{format_duration, human_bytes};
+use crate::cmd::support::gotext::{format_duration, human_bytes};
 
 /// Put one key in each request
 #[derive(clap::Args, Clone, Debug)]

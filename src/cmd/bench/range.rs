@@ -15,7 +15,7 @@ use super::{
     report::Report,
     requests,
 };
-use crate::cmd::key::open_range;
+use crate::cmd::support::key::open_range;
 
 /// Get one range in each request, or without KEY one key of the key space
 #[derive(clap::Args, Clone, Debug)]

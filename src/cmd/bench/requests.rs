@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
 };
 
 use super::{method, pool::Pool, wire::Failure};
-use crate::cmd::key::open_range;
+use crate::cmd::support::key::open_range;
 
 /// Keys in a page when Kubernetes fills its watch cache.
 pub const CACHE_PAGE_KEYS: i64 = 10_000;

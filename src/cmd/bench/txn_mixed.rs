@@ -17,7 +17,7 @@ use super::{
     requests,
     tally::Tally,
 };
-use crate::cmd::args::unused_args::UnusedArgs;
+use crate::cmd::support::args::unused_args::UnusedArgs;
 
 /// Mix transactions that read a range with transactions that put a key
 #[derive(clap::Args, Clone, Debug)]

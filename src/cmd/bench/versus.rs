@@ -12,7 +12,7 @@ use super::{
     Cli,
     report::{Report, rounded},
 };
-use crate::cmd::coordination::Signals;
+use crate::cmd::support::coordination::Signals;
 
 /// The results of both sides and their ratios.
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -18,7 +18,7 @@ use super::{
     watch::STREAMS_MAX,
     wire::{Failure, frame},
 };
-use crate::cmd::coordination::Signals;
+use crate::cmd::support::coordination::Signals;
 
 const WATCHED_KEY: &str = "watchkey";
 /// Limit of watchers and of events, for typing errors.

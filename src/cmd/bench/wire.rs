@@ -36,7 +36,7 @@ use tokio::{
 };
 
 use super::{method, token::Token};
-use crate::cmd::rpc_error;
+use crate::cmd::support::rpc_error;
 use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in

@@ -5,11 +5,11 @@ use std::{fmt::Write, path::PathBuf, process::ExitCode};
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
-use super::{
-    super::{error::CliError, output},
-    Format,
+use super::Format;
+use crate::cmd::support::{
+    error::CliError,
+    output::{self, Layout, Output},
 };
-use crate::cmd::output::{Layout, Output};
 use quorate_core::{
     clock,
     config::{UrlAddress, parse_url},

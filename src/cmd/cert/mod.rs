@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
-use super::error::CliError;
+use super::support::error::CliError;
 
 /// Check TLS files
 ///

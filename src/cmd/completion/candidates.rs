@@ -1,16 +1,17 @@
 //! Finds the words that can complete a command line.
 
 use crate::cmd::{
-    Personality,
-    args::{
-        command_line::{self, Line},
-        operands::{Operand, operand},
+    Personality, help,
+    support::{
+        args::{
+            command_line::{self, Line},
+            operands::{Operand, operand},
+        },
+        client::{Client, Retry},
+        error::CliError,
+        gotext::Hex16,
+        keys::children::Children,
     },
-    client::{Client, Retry},
-    error::CliError,
-    gotext::Hex16,
-    help,
-    keys::children::Children,
 };
 use clap::{Arg, Command};
 use quorate_proto::etcdserverpb::{AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest};

@@ -5,7 +5,7 @@
 
 pub mod candidates;
 
-use super::{
+use super::support::{
     args::{
         command_line::Line,
         global::{self, Global},

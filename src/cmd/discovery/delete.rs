@@ -1,9 +1,7 @@
 //! `discovery delete`.
 
-use super::{
-    super::{client::Retry, context::Context, error::CliError, output},
-    TokenArg, TokenSession,
-};
+use super::{TokenArg, TokenSession};
+use crate::cmd::support::{client::Retry, context::Context, error::CliError, output};
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response};
 

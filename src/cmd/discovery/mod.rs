@@ -7,7 +7,7 @@ mod delete;
 mod new;
 mod show;
 
-use super::{
+use super::support::{
     context::{Context, Session},
     error::{CliError, Kind},
     key,

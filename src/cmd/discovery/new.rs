@@ -1,13 +1,11 @@
 //! `discovery new`.
 
-use super::{
-    super::{
-        client::Retry,
-        context::Context,
-        error::{CliError, Kind},
-        output,
-    },
-    check_token,
+use super::check_token;
+use crate::cmd::support::{
+    client::Retry,
+    context::Context,
+    error::{CliError, Kind},
+    output,
 };
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{

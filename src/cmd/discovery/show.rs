@@ -1,13 +1,11 @@
 //! `discovery show`.
 
-use super::{
-    super::{
-        client::Retry,
-        context::Context,
-        error::{CliError, Kind},
-        output,
-    },
-    TokenArg, TokenSession,
+use super::{TokenArg, TokenSession};
+use crate::cmd::support::{
+    client::Retry,
+    context::Context,
+    error::{CliError, Kind},
+    output,
 };
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::RangeRequest;

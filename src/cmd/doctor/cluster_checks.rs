@@ -6,7 +6,7 @@ use super::{
     finding::{Finding, Verdict},
     measure::Facts,
 };
-use crate::cmd::{member::view::View, overview};
+use crate::cmd::support::cluster::{overview, view::View};
 
 /// Entries that a member may be behind. etcd refuses writes at 5,000.
 const LAG_WARNING: u64 = 1000;

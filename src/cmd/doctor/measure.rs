@@ -8,10 +8,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 use super::metrics::{Metrics, label};
-use crate::cmd::{
+use crate::cmd::support::{
     args::global::Global,
     client::{Client, Retry, fetch_page},
-    member::view::MemberStatus,
+    cluster::view::MemberStatus,
 };
 use quorate_core::{clock, security::tls::connect::Connector};
 

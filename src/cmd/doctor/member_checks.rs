@@ -5,7 +5,7 @@ use super::{
     measure::Facts,
     metrics::{Metrics, label},
 };
-use crate::cmd::gotext::human_bytes;
+use crate::cmd::support::gotext::human_bytes;
 
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 const PEER_ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";

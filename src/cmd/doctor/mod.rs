@@ -18,12 +18,11 @@ mod tests;
 
 use futures_util::future::join_all;
 
-use super::{
+use super::support::{
     client::Client,
+    cluster::{overview, status::StatusCollector, view::View},
     context::Context,
     error::{CliError, Kind},
-    member::{cluster_status::StatusCollector, view::View},
-    overview,
 };
 use finding::{Finding, Severity, Verdict};
 use measure::Facts;

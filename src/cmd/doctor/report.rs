@@ -3,7 +3,7 @@
 use console::{Color, Term, style};
 
 use super::finding::{Finding, Severity};
-use crate::cmd::{
+use crate::cmd::support::{
     error::CliError,
     output::{self, Cell, Output, row},
 };

@@ -8,7 +8,7 @@ use super::{
     diagnose,
     metrics::Metrics,
 };
-use crate::cmd::member::view::{Answer, MemberStatus, MemberView, View};
+use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, View};
 
 const METRICS: &str = "etcd_disk_wal_fsync_duration_seconds_sum 1
 etcd_disk_wal_fsync_duration_seconds_count 1000

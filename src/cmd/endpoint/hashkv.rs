@@ -1,7 +1,7 @@
 //! `endpoint hashkv`.
 
 use super::endpoints;
-use crate::cmd::{
+use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, Retry},
     context::Context,

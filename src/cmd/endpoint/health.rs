@@ -4,12 +4,14 @@
 use super::endpoints;
 use crate::cmd::{
     alarm::alarms,
-    args::unused_args::UnusedArgs,
-    client::{Client, Retry},
-    context::Context,
-    error::{CliError, Kind},
-    gotext::format_duration,
-    output::{Health, Reply},
+    support::{
+        args::unused_args::UnusedArgs,
+        client::{Client, Retry},
+        context::Context,
+        error::{CliError, Kind},
+        gotext::format_duration,
+        output::{Health, Reply},
+    },
 };
 use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
 use tokio::{task::JoinSet, time::Instant};

@@ -4,7 +4,7 @@ mod hashkv;
 mod health;
 mod status;
 
-use super::{
+use super::support::{
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},

@@ -5,7 +5,10 @@
 
 pub mod reference;
 
-use super::{Personality, args::command_line, definitions, error::CliError, full_definitions, output};
+use super::{
+    Personality, definitions, full_definitions,
+    support::{args::command_line, error::CliError, output},
+};
 use clap::Command;
 
 const EXAMPLES: &str = include_str!("examples.txt");

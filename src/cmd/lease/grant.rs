@@ -1,6 +1,6 @@
 //! `lease grant`.
 
-use crate::cmd::{client::Retry, context::Context, error::CliError, gotext::parse_int, key, output::Reply};
+use crate::cmd::support::{client::Retry, context::Context, error::CliError, gotext::parse_int, key, output::Reply};
 use quorate_proto::etcdserverpb::LeaseGrantRequest;
 use std::ffi::OsString;
 

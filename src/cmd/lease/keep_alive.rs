@@ -4,7 +4,7 @@
 //! through any endpoint, for as long as the lease can still be alive.
 
 use super::lease_id;
-use crate::cmd::{
+use crate::cmd::support::{
     client::{Client, Connection, Retry, require_leader},
     context::Context,
     error::{CliError, Kind},

@@ -1,6 +1,6 @@
 //! `lease list`.
 
-use crate::cmd::{
+use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::Retry,
     context::Context,

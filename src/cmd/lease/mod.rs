@@ -8,7 +8,7 @@ mod timetolive;
 
 pub use keep_alive::renew_until_expired;
 
-use super::{context::Context, error::CliError, gotext::parse_int, key};
+use super::support::{context::Context, error::CliError, gotext::parse_int, key};
 use std::ffi::OsStr;
 
 /// Grant, renew, list and revoke leases

@@ -1,7 +1,7 @@
 //! `lease revoke`.
 
 use super::lease_id;
-use crate::cmd::{client::Retry, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{client::Retry, context::Context, error::CliError, output::Reply};
 use quorate_proto::etcdserverpb::LeaseRevokeRequest;
 use std::ffi::OsString;
 

@@ -1,7 +1,7 @@
 //! `lease timetolive`.
 
 use super::lease_id;
-use crate::cmd::{
+use crate::cmd::support::{
     client::Retry,
     context::Context,
     error::{CliError, Kind},

@@ -1,14 +1,14 @@
 //! `member add`.
 
 use super::{
-    cluster_status::StatusCollector,
     describe, guided,
     peer_urls::peer_urls,
     plan::{Goal, NewMember},
 };
-use crate::cmd::{
+use crate::cmd::support::{
     args::extensions,
     client::Retry,
+    cluster::status::StatusCollector,
     context::Context,
     error::CliError,
     gotext::parse_duration,
@@ -83,7 +83,7 @@ impl Args {
         let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
         if let Some(other) = view.members.iter().find(|member| member.peer_urls.iter().any(|url| urls.contains(url))) {
             let text = format!("member {} has these peer URLs already", other.title());
-            return Err(CliError::new(crate::cmd::error::Kind::General, text));
+            return Err(CliError::new(crate::cmd::support::error::Kind::General, text));
         }
         let before = view.tally();
         let (step, kind, after) = if self.learner {

@@ -1,11 +1,11 @@
 //! Describes steps as text, with the votes before and after: for progress on stderr and for dry
 //! runs.
 
-use super::{
-    plan::{Goal, NewMember, Refusal, Step, UNASSIGNED_ID, after, plan},
-    view::{MemberView, Tally, View},
+use super::plan::{Goal, NewMember, Refusal, Step, UNASSIGNED_ID, after, plan};
+use crate::cmd::support::{
+    cluster::view::{MemberView, Tally, View},
+    output::{PlanStep, Votes},
 };
-use crate::cmd::output::{PlanStep, Votes};
 
 /// Limit of the steps in a printed plan. Only a plan that never ends, which is a bug, could exceed
 /// it.

@@ -3,10 +3,10 @@
 use super::{
     describe,
     plan::{Goal, Refusal},
-    view::View,
 };
-use crate::cmd::{
+use crate::cmd::support::{
     client::RpcError,
+    cluster::view::View,
     error::{CliError, Kind},
     rpc_error,
 };

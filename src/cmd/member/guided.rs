@@ -9,14 +9,16 @@
 //!   waited for, and the number of votes before each change.
 
 use super::{
-    cluster_status::{ClusterStatus, StatusCollector},
     describe,
     failures::{self, FailureKind},
     plan::{Goal, Refusal, Step, after, plan},
-    view::View,
 };
-use crate::cmd::{
+use crate::cmd::support::{
     client::{Client, Retry, RpcError},
+    cluster::{
+        status::{ClusterStatus, StatusCollector},
+        view::View,
+    },
     context::Context,
     error::{CliError, Kind, note},
     gotext::format_duration,

@@ -1,13 +1,15 @@
 //! `member list`.
 
-use super::cluster_status::{ClusterStatus, StatusCollector};
 use crate::cmd::{
-    args::{extensions, unused_args::UnusedArgs},
-    client::Retry,
-    context::Context,
-    error::{CliError, note},
     get::serializable,
-    output::{Format, MemberDetail, Reply, unsupported},
+    support::{
+        args::{extensions, unused_args::UnusedArgs},
+        client::Retry,
+        cluster::status::{ClusterStatus, StatusCollector},
+        context::Context,
+        error::{CliError, note},
+        output::{Format, MemberDetail, Reply, unsupported},
+    },
 };
 use quorate_proto::etcdserverpb::MemberListRequest;
 
@@ -72,7 +74,7 @@ async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
 fn details(cluster: &ClusterStatus) -> Vec<MemberDetail<'_>> {
     let view = &cluster.view;
     let leader = view.leader();
-    let detail = |(member, seen): (_, &super::view::MemberView)| {
+    let detail = |(member, seen): (_, &crate::cmd::support::cluster::view::MemberView)| {
         let status = seen.status();
         let role = match seen {
             _ if !seen.is_started() => "unstarted",

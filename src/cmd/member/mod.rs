@@ -13,7 +13,6 @@
 //! used, so guided changes work on clusters of etcd too.
 
 mod add;
-pub mod cluster_status;
 mod describe;
 mod failures;
 mod guided;
@@ -25,9 +24,9 @@ mod remove;
 mod repair;
 mod replace;
 mod update;
-pub mod view;
 
-use super::{
+use super::support::{
+    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     gotext::parse_uint,
@@ -35,7 +34,6 @@ use super::{
     output::PlanStep,
 };
 use std::ffi::OsString;
-use view::View;
 
 /// List and change the members of the cluster
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -69,7 +67,7 @@ impl Verb {
 /// The cluster does not respond, or that member cannot lead.
 pub async fn move_leader_plan(context: &Context, to: u64) -> Result<PlanStep, CliError> {
     guided::check_format(context.output()?.format(), true)?;
-    let view = guided::first_status(&mut cluster_status::StatusCollector::new(context)?).await?.view;
+    let view = guided::first_status(&mut super::support::cluster::status::StatusCollector::new(context)?).await?.view;
     let Some(member) = view.get(to) else { return Err(unknown_id(to)) };
     if member.is_learner {
         return Err(CliError::new(Kind::General, format!("member {} is a learner, and cannot lead", member.title())));

@@ -1,7 +1,7 @@
 //! Checks the peer URLs of a member before they are sent: a wrong URL in the member list is hard to
 //! remove.
 
-use super::super::error::{CliError, Kind};
+use crate::cmd::support::error::{CliError, Kind};
 use quorate_core::config::parse_url;
 
 /// Splits a list at its commas and checks each URL.

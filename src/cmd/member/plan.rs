@@ -22,7 +22,7 @@
 //! alike for removed ids and for ids that never existed. Adding a member by mistake is worse than
 //! asking, so there the operator is asked, with the command that continues.
 
-use super::view::{Answer, MemberStatus, MemberView, Tally, View};
+use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, Tally, View};
 
 /// A learner is promoted when it lags by at most this many entries. The leader keeps as many for
 /// members that lag, so that no snapshot is needed. Source: etcd's catch-up entries.

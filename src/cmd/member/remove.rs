@@ -5,20 +5,19 @@
 //!   if there would be none. It moves leadership away from the member. A member that is already
 //!   removed is no error.
 
-use super::{
-    guided, member_id,
-    plan::Goal,
-    view::{Found, View},
-};
+use super::{guided, member_id, plan::Goal};
 use crate::cmd::{
     Personality,
-    args::extensions,
-    client::Retry,
-    context::Context,
-    error::{CliError, Kind, note},
-    gotext::parse_duration,
-    key,
-    output::Reply,
+    support::{
+        args::extensions,
+        client::Retry,
+        cluster::view::{Found, View},
+        context::Context,
+        error::{CliError, Kind, note},
+        gotext::parse_duration,
+        key,
+        output::Reply,
+    },
 };
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use std::{ffi::OsString, time::Duration};

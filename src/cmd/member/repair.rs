@@ -1,13 +1,16 @@
 //! `member repair`: asks a member to replace its data by that of the others, and waits for it.
 
-use super::{ambiguous_name, cluster_status::StatusCollector, guided, view::Found};
+use super::{ambiguous_name, guided};
 use crate::cmd::{
     alarm::alarms,
-    client::{Client, Retry},
-    context::Context,
-    error::{CliError, Kind, note},
-    output,
-    storage::own_call_error,
+    support::{
+        client::{Client, Retry},
+        cluster::{status::StatusCollector, view::Found},
+        context::Context,
+        error::{CliError, Kind, note},
+        output,
+        own_calls::own_call_error,
+    },
 };
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
 use std::time::Duration;

@@ -5,10 +5,10 @@ use super::{
     failures, guided,
     peer_urls::peer_urls,
     plan::{Goal, NewMember, resume_replacement},
-    view::{Found, View},
 };
-use crate::cmd::{
+use crate::cmd::support::{
     args::extensions,
+    cluster::view::{Found, View},
     context::Context,
     error::{CliError, Kind, note},
     gotext::parse_duration,
@@ -89,10 +89,8 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::view::{Answer, MemberView},
-        *,
-    };
+    use super::*;
+    use crate::cmd::support::cluster::view::{Answer, MemberView};
 
     fn view() -> View {
         let member = MemberView {

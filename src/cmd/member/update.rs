@@ -1,9 +1,10 @@
 //! `member update`.
 
-use super::{cluster_status::StatusCollector, describe, guided, member_id, peer_urls::peer_urls};
-use crate::cmd::{
+use super::{describe, guided, member_id, peer_urls::peer_urls};
+use crate::cmd::support::{
     args::extensions,
     client::Retry,
+    cluster::status::StatusCollector,
     context::Context,
     error::{CliError, Kind},
     output::{PlanStep, Reply},

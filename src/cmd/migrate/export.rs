@@ -3,9 +3,11 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    context::Context,
-    error::{CliError, note},
     snapshot::{NewMember, failure, one_path, save},
+    support::{
+        context::Context,
+        error::{CliError, note},
+    },
 };
 use quorate_core::offline::{
     backup::{Export, export},

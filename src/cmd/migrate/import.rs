@@ -3,9 +3,8 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    error::CliError,
-    output::Output,
     snapshot::{one_path, restore::Target},
+    support::{error::CliError, output::Output},
 };
 use quorate_core::offline::{backup::Source, recovery::DataPaths};
 

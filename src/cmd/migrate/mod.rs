@@ -4,7 +4,7 @@ mod export;
 mod import;
 mod live;
 
-use super::{context::Context, error::CliError};
+use super::support::{context::Context, error::CliError};
 
 /// Move the data of an etcd cluster to quorate, or back
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -4,14 +4,15 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::ArgAction;
 
-use super::{
-    super::{
+use super::{Format, failure, json, print, text};
+use crate::cmd::{
+    serve::initial_cluster,
+    support::{
         error::{CliError, Kind},
-        serve::{initial_cluster, urls},
+        output::{Layout, Output},
+        urls,
     },
-    Format, failure, json, print, text,
 };
-use crate::cmd::output::{Layout, Output};
 use quorate_core::{
     config::InitialMember,
     offline::recovery::{DataPaths, Rebuild, rebuild},

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
-use super::{
+use super::support::{
     error::{CliError, Kind},
     output,
 };

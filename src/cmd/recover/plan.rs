@@ -3,8 +3,11 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use super::{super::error::CliError, Format, failure, json, print, text};
-use crate::cmd::output::{Layout, Output};
+use super::{Format, failure, json, print, text};
+use crate::cmd::support::{
+    error::CliError,
+    output::{Layout, Output},
+};
 use quorate_core::offline::recovery::{self, DataPaths};
 
 /// Inspect the surviving data directories and print a recovery plan

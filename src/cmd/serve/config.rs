@@ -7,15 +7,17 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use super::{
-    super::gotext::{from_nanos, parse_nanos},
     discovery::{self, DiscoveryFlagError},
     flag::{List, Support, TypedFlag},
     flags, gates,
-    logging::{Format, LogConfig, Output, Rotation},
     settings::{Settings, Source},
     tls::{self, TlsFlagError},
-    urls::{self, UrlError},
     users::{self, UserFlagError},
+};
+use crate::cmd::support::{
+    gotext::{from_nanos, parse_nanos},
+    logging::{Format, LogConfig, Output, Rotation},
+    urls::{self, UrlError},
 };
 use quorate_core::{
     config::{AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel, ServerConfig, TracingConfig},

@@ -6,12 +6,12 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::{
-    super::name_server::{NameServerError, name_server},
     flag::{Flag, TypedFlag},
     flags,
     settings::Settings,
     tls::{self, TlsFlagError},
 };
+use crate::cmd::support::name_server::{NameServerError, name_server};
 use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
     startup::discovery::registry,

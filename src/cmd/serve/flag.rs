@@ -6,8 +6,8 @@
 
 use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
 
-use super::{
-    super::gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint},
+use crate::cmd::support::{
+    gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint},
     urls,
 };
 
@@ -30,7 +30,7 @@ macro_rules! flags {
         pub static SECTIONS: &[Section] = &[$(Section { title: $title, flags: &[$(&$constant.0),*] }),*];
     };
 }
-pub(super) use flags;
+pub(crate) use flags;
 
 /// The flags under one heading of the help text.
 pub struct Section {

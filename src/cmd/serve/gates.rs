@@ -1,6 +1,7 @@
 //! `--feature-gates`: etcd's switches for new and optional features.
 
-use super::{super::gotext::parse_bool, config::ConfigError};
+use super::config::ConfigError;
+use crate::cmd::support::gotext::parse_bool;
 
 /// How a feature gate is supported here.
 enum Support {

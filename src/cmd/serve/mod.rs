@@ -23,13 +23,10 @@ mod flag;
 mod flags;
 mod gates;
 mod help;
-pub(super) mod logging;
-pub(super) mod notify;
 mod restart;
 mod settings;
 mod signals;
 mod tls;
-pub(super) mod urls;
 mod users;
 mod version;
 
@@ -41,9 +38,9 @@ use std::{
     sync::Arc,
 };
 
+use super::support::logging::{Format, LogConfig, Output};
 pub(super) use config::initial_cluster;
 pub use help::command;
-use logging::{Format, LogConfig, Output};
 use settings::{Action, Settings};
 
 use quorate_core::{limits, startup};
@@ -72,7 +69,7 @@ pub fn run(program: Program, args: &[OsString]) -> ExitCode {
         Err(error) => {
             // The log may go to a file, and may be the cause of the failure. So the error is also
             // printed to stderr.
-            tracing::error!(target: logging::FATAL, %error, "the server cannot continue");
+            tracing::error!(target: super::support::logging::FATAL, %error, "the server cannot continue");
             print_error(&format!("Error: {error}\n"));
             ExitCode::FAILURE
         }
@@ -87,7 +84,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     if program == Program::Quorate && settings.source(flags::LOG_FORMAT).is_none() && in_effect.outputs.iter().all(is_terminal) {
         in_effect.format = Format::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
     }
-    let set_log_level = Arc::new(logging::install(&in_effect)?);
+    let set_log_level = Arc::new(super::support::logging::install(&in_effect)?);
     let mut warnings = read?;
     log?;
     let server = config::server_config(&settings, &mut warnings);
@@ -104,7 +101,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     );
     let stop = startup::Stop::new();
     let signalled = signals::watch(stop.clone())?;
-    match startup::run(server, stop, startup::Hooks { ready: notify::notify_ready, set_log_level }) {
+    match startup::run(server, stop, startup::Hooks { ready: super::support::notify::notify_ready, set_log_level }) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_stopped() => {
             anyhow::bail!("{reason}; start this member again to repair it ({})", restart::restart())
         }

@@ -5,13 +5,15 @@
 use std::{collections::BTreeMap, ffi::OsString};
 
 use super::{
-    super::{
-        Personality,
+    flag::{Flag, FlagType, TypedFlag, Value},
+    flags, help,
+};
+use crate::cmd::{
+    Personality,
+    support::{
         args::command_line,
         error::{CliError, Kind},
     },
-    flag::{Flag, FlagType, TypedFlag, Value},
-    flags, help,
 };
 
 /// The source of a value.

@@ -6,8 +6,8 @@ use super::{
     flag::{List, OptionalPath, TypedFlag},
     flags,
     settings::Settings,
-    urls,
 };
+use crate::cmd::support::urls;
 use quorate_core::{
     config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress},
     security::tls::{AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion},

@@ -4,11 +4,8 @@ use std::{path::PathBuf, time::Duration};
 
 use thiserror::Error;
 
-use super::{
-    super::gotext::{from_nanos, parse_nanos},
-    flags,
-    settings::Settings,
-};
+use super::{flags, settings::Settings};
+use crate::cmd::support::gotext::{from_nanos, parse_nanos};
 use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
 /// The costs that bcrypt supports. Others mean the default. Source: etcd.

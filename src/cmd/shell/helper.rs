@@ -6,15 +6,11 @@ use super::{
     scope::Scope,
 };
 use crate::cmd::{
-    args::operands::Operand,
-    client::Client,
     completion::{
         self,
         candidates::{self, Candidates},
     },
-    context::Context,
-    error::CliError,
-    gotext::quote,
+    support::{args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote},
 };
 use bytes::Bytes;
 use clap::Command;

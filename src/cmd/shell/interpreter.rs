@@ -8,19 +8,19 @@ use super::{
     transaction,
 };
 use crate::cmd::{
-    Cli, Personality, TOOLS, Verb,
-    args::{
-        command_line::{self, Line},
-        global::{self, Global},
+    Cli, Personality, TOOLS, Verb, dispatch, help,
+    support::{
+        args::{
+            command_line::{self, Line},
+            global::{self, Global},
+        },
+        client::{self, Client},
+        context::{Context, ShellLink},
+        error::{CliError, note},
+        gotext::parse_int,
+        keys::{progress::until_signal, requests},
+        output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
     },
-    client::{self, Client},
-    context::{Context, ShellLink},
-    dispatch,
-    error::{CliError, note},
-    gotext::parse_int,
-    help,
-    keys::{progress::until_signal, requests},
-    output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
     try_client,
 };
 use clap::ValueEnum;

@@ -5,13 +5,15 @@
 
 use super::invalid;
 use crate::cmd::{
-    client::Client,
-    context::{Context, Session},
-    error::{CliError, Kind, note},
-    gotext::Hex16,
     lease::renew_until_expired,
-    output::{Cell, Output, Reply, Row, printable, row},
     runtime,
+    support::{
+        client::Client,
+        context::{Context, Session},
+        error::{CliError, Kind, note},
+        gotext::Hex16,
+        output::{Cell, Output, Reply, Row, printable, row},
+    },
     watch::{self, Watch, Watcher},
 };
 use console::style;

@@ -18,7 +18,7 @@ mod prompt;
 mod scope;
 mod transaction;
 
-use super::{
+use super::support::{
     context::Context,
     coordination::Signals,
     error::{CliError, Kind},

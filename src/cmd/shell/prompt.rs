@@ -1,7 +1,7 @@
 //! The interactive shell: prompt, line editor and history.
 
 use super::{helper::Helper, interpreter::Interpreter, jobs::Printer};
-use crate::cmd::{
+use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     output::printable,

@@ -5,16 +5,17 @@ use super::{
     lexer::{self, Token},
 };
 use crate::cmd::{
-    Personality,
-    args::{
-        command_line::{self, Line},
-        operands::{Operand, operand},
+    Personality, parser_definitions,
+    support::{
+        args::{
+            command_line::{self, Line},
+            operands::{Operand, operand},
+        },
+        error::CliError,
+        gotext::unquote,
+        keys::children::directory,
+        output::{Cell, Decode},
     },
-    error::CliError,
-    gotext::unquote,
-    keys::children::directory,
-    output::{Cell, Decode},
-    parser_definitions,
 };
 use bytes::Bytes;
 use clap::Command;

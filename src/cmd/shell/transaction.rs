@@ -1,7 +1,11 @@
 //! Parses and checks `if COMPARE [and …] then OPERATION [; …] [else OPERATION [; …]]`.
 
 use super::{invalid, lexer::Token, scope::Scope};
-use crate::cmd::{Cli, Personality, Verb, args::global, error::CliError, gotext::quote, script};
+use crate::cmd::{
+    Cli, Personality, Verb,
+    support::{args::global, error::CliError, gotext::quote},
+    txn::script,
+};
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 /// The refusal of `del KEY END` without `--range`.

@@ -13,7 +13,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 pub use new_member::NewMember;
 pub use save::save;
 
-use super::{
+use super::support::{
     context::Context,
     error::{CliError, Kind},
 };

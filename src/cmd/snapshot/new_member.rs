@@ -3,8 +3,11 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    error::{CliError, Kind},
-    serve::{initial_cluster, urls},
+    serve::initial_cluster,
+    support::{
+        error::{CliError, Kind},
+        urls,
+    },
 };
 use quorate_core::offline::new_cluster::NewCluster;
 

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use super::{NewMember, failure, one_path, progress_bar};
-use crate::cmd::{
+use crate::cmd::support::{
     error::{CliError, note},
     gotext::{NumberError, parse_int},
     output::{Cell, Output, row},

@@ -6,7 +6,7 @@ use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
 
 use super::{one_path, progress_bar};
-use crate::cmd::{
+use crate::cmd::support::{
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use super::{failure, one_path};
-use crate::cmd::{
+use crate::cmd::support::{
     error::CliError,
     output::{Output, Reply},
 };

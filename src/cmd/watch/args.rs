@@ -2,7 +2,7 @@
 //! interactive line.
 
 use super::Options;
-use crate::cmd::{
+use crate::cmd::support::{
     args::command_line,
     error::CliError,
     gotext::quote,
@@ -141,7 +141,7 @@ mod tests {
 
     fn of(words: &str, dashes: Option<usize>, key: &str) -> Result<Watch, String> {
         from_arguments(list(words), dashes, &Options::default(), &environment(key)).map_err(|error| {
-            assert_eq!(error.kind(), crate::cmd::error::Kind::BadArgs);
+            assert_eq!(error.kind(), crate::cmd::support::error::Kind::BadArgs);
             error.to_string()
         })
     }

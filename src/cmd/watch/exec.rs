@@ -1,6 +1,6 @@
 //! Runs the command of a watch for an event.
 
-use crate::cmd::{
+use crate::cmd::support::{
     error::{CliError, Kind, note},
     gotext::quote,
 };

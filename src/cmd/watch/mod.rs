@@ -7,21 +7,22 @@
 
 pub mod args;
 mod exec;
-pub mod stream;
 
+pub use super::support::watcher::Watcher;
 use super::{
-    client::RpcError,
-    context::{Context, Session},
-    error::{CliError, Kind, note},
-    gotext::{NumberError, parse_int},
-    output::Reply,
-    rpc_error::{REQUIRED_COMPACTED, REQUIRED_FUTURE},
-    script::words,
+    support::{
+        client::RpcError,
+        context::{Context, Session},
+        error::{CliError, Kind, note},
+        gotext::{NumberError, parse_int},
+        output::Reply,
+        rpc_error::{REQUIRED_COMPACTED, REQUIRED_FUTURE},
+    },
+    txn::script::words,
 };
 pub use args::Watch;
 use quorate_proto::etcdserverpb::WatchResponse;
 use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
-pub use stream::Watcher;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 /// Watch a key or a range of keys

@@ -12,7 +12,7 @@ use crate::cmd::{
         tally::Detail,
         timeline::{SLOTS_PER_SECOND, Slot},
     },
-    gotext::format_duration,
+    support::gotext::format_duration,
 };
 
 const PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];

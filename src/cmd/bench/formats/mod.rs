@@ -19,7 +19,7 @@ use super::{
     suite::Suite,
     versus::{Comparison, Side},
 };
-use crate::cmd::error::note;
+use crate::cmd::support::error::note;
 
 const SIDE_NAMES: [&str; 2] = ["A", "B"];
 const CSV_COLUMNS: &str = "load,side,round,part,endpoints,clients,connections,requests,errors,seconds,requests_per_second,\

@@ -40,8 +40,7 @@ use super::{
     usage::Meter,
     wire::Failure,
 };
-use crate::cmd::coordination::Signals;
-use crate::cmd::{error::note, rpc_error::LEASE_NOT_FOUND};
+use crate::cmd::support::{coordination::Signals, error::note, rpc_error::LEASE_NOT_FOUND};
 use objects::{Pod, Stage};
 
 /// The kinds of requests, with their names and their shares in percent.

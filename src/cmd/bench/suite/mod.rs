@@ -16,7 +16,7 @@ use super::{
     flags::Shared,
     versus::{self, Comparison},
 };
-use crate::cmd::{coordination::Signals, error::note};
+use crate::cmd::support::{coordination::Signals, error::note};
 use servers::Servers;
 
 pub const REPORT_DEFAULT: &str = "bench-report.html";

@@ -27,8 +27,8 @@ use super::{
     source::Source,
 };
 use crate::cmd::{
-    error::{CliError, Kind, note},
     snapshot::failure,
+    support::error::{CliError, Kind, note},
 };
 use quorate_core::offline::backup::FileHash;
 

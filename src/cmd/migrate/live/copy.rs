@@ -13,14 +13,14 @@ use tokio::{
 };
 
 use super::{
+    backup_parts::{Part, SnapshotReader},
     follower::Watch,
-    snapshot_parts::{Part, SnapshotReader},
     source::Source,
     target::{CHUNK_BYTES, Target},
 };
 use crate::cmd::{
-    error::{CliError, Kind, note},
     snapshot::failure,
+    support::error::{CliError, Kind, note},
 };
 use quorate_core::offline::backup::{BackupContents, position};
 

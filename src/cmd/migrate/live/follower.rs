@@ -20,7 +20,7 @@ use super::{
     source::refused,
     target::{CHUNK_BYTES, Chunk},
 };
-use crate::cmd::{
+use crate::cmd::support::{
     client::{Client, RpcError, require_leader},
     error::{CliError, Kind, note},
     rpc_error,

@@ -8,10 +8,10 @@
 //! The target keeps the position. So the command can be interrupted at any time, and run again
 //! elsewhere. [`switch`] has the last steps and the way back.
 
+mod backup_parts;
 mod comparison;
 mod copy;
 mod follower;
-mod snapshot_parts;
 mod source;
 mod switch;
 mod target;
@@ -22,8 +22,7 @@ use std::{path::PathBuf, time::Duration};
 
 use tokio::time::Instant;
 
-use self::{copy::Copy, source::Source, target::Target};
-use crate::cmd::{
+use crate::cmd::support::{
     args::global::Global,
     context::Context,
     coordination::Signals,
@@ -31,6 +30,9 @@ use crate::cmd::{
     gotext::parse_duration,
     output, terminal,
 };
+use copy::Copy;
+use source::Source;
+use target::Target;
 
 /// How long to try a request, also while a cluster elects a leader.
 const PATIENCE: Duration = Duration::from_secs(60);

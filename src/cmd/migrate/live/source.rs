@@ -18,11 +18,13 @@ use tonic::{Code, Status};
 
 use super::{PATIENCE, follower::open_watch};
 use crate::cmd::{
-    client::{Client, Connection, Retry, RpcError},
-    context::Context,
-    error::CliError,
-    rpc_error,
     snapshot::save,
+    support::{
+        client::{Client, Connection, Retry, RpcError},
+        context::Context,
+        error::CliError,
+        rpc_error,
+    },
 };
 use quorate_core::offline::backup::BackupContents;
 

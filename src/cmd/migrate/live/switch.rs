@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::{comparison::Comparison, copy::Copy};
-use crate::cmd::{
+use crate::cmd::support::{
     coordination::Signals,
     error::{CliError, Kind, note},
     output,

@@ -7,7 +7,7 @@ use quorate_proto::{
 use tokio::time::Instant;
 
 use super::follower::parts;
-use crate::cmd::{
+use crate::cmd::support::{
     args::global::Global,
     client::{Client, Retry, RpcError},
     error::{CliError, Kind},

@@ -19,8 +19,8 @@ use quorate_proto::{
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
+    backup_parts::{Part, SnapshotReader},
     follower::EventReader,
-    snapshot_parts::{Part, SnapshotReader},
     target::Chunk,
 };
 use quorate_core::offline::backup::BackupContents;

@@ -142,7 +142,7 @@ impl EngineLog {
         match end.map_err(|error| io(&error))? {
             End::Whole => {}
             // The engine removes the record. Its own log message about this looks like damage, so
-            // `cmd/serve/logging` drops it.
+            // `cmd/support/logging` drops it.
             End::Unfinished(detail) => tracing::info!(
                 detail,
                 "the member was stopped while it wrote to the raft log; the unfinished record was never acknowledged and is dropped"

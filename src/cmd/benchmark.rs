@@ -1,0 +1,42 @@
+//! The entry point under the name `benchmark`: the same verbs, with the keys, rate limiter, output
+//! and exit codes of etcd's tool.
+
+use std::{ffi::OsString, process::ExitCode};
+
+use clap::CommandFactory;
+
+use super::{
+    Personality,
+    bench::Cli,
+    support::{
+        args::command_line,
+        error::{CliError, Kind},
+        output,
+    },
+};
+
+/// The exit code of etcd's tool for an unknown verb or flag. Other failures have 1.
+const UNKNOWN_WORD: Kind = Kind::Command(255);
+
+/// Runs a command line without the program's name.
+pub fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
+    let mut root = Cli::command().name("benchmark");
+    root.build();
+    let mut line = command_line::read(&root, Personality::Quorate, args).map_err(|error| error.with_kind(UNKNOWN_WORD))?;
+    if let Some(at) = line.path.iter().position(|name| name == "help") {
+        line.path.remove(at);
+        line.help = Some(true);
+    }
+    let command = command_line::command_at(&root, &line.path);
+    if line.help.is_some() || command.has_subcommands() {
+        output::line(command.clone().render_help().to_string().replace("quorate bench", "benchmark").trim_end())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    // Verbs without arguments ignore them.
+    if command.get_positionals().next().is_none() {
+        line.args.clear();
+    }
+    let mut cli: Cli = line.fill(&root)?;
+    cli.shared.as_benchmark = true;
+    cli.run()
+}

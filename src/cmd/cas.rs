@@ -1,0 +1,66 @@
+//! `cas`: writes a key if it is in the expected state.
+
+use super::support::{context::Session, error::CliError, key, keys::requests, output::row};
+use quorate_proto::etcdserverpb::{
+    Compare,
+    compare::{CompareTarget, TargetUnion},
+};
+use std::{ffi::OsString, fs, path::PathBuf};
+
+/// Write a key only if it has the expected value or revision
+///
+/// The key keeps its lease. If the condition does not hold, nothing is written and the exit code is 7.
+#[derive(Debug, clap::Args)]
+#[command(override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent")]
+#[command(group = clap::ArgGroup::new("condition").required(true))]
+pub struct Args {
+    /// Key to write
+    #[arg(value_name = "KEY")]
+    name: OsString,
+
+    /// New value
+    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    value: Option<OsString>,
+
+    /// Read the new value from a file
+    #[arg(long)]
+    file: Option<PathBuf>,
+
+    /// Require this value
+    #[arg(long, value_name = "TEXT", group = "condition")]
+    if_value: Option<OsString>,
+
+    /// Require that the key was last changed at this revision
+    #[arg(long, value_name = "REVISION", group = "condition")]
+    if_mod_rev: Option<i64>,
+
+    /// Require that the key does not exist
+    #[arg(long, group = "condition")]
+    if_absent: bool,
+
+    /// Only check the condition
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Args {
+    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+        let key = key::bytes(self.name);
+        let value = match &self.file {
+            Some(path) => fs::read(path).map_err(CliError::of_file(path))?.into(),
+            None => key::bytes(self.value.unwrap_or_default()),
+        };
+        let compare = match self.if_value.map(key::bytes).map(TargetUnion::Value) {
+            None => requests::modified_at(&key, self.if_mod_rev.unwrap_or(0)),
+            target_union => Compare { key: key.clone(), target: CompareTarget::Value.into(), target_union, ..Default::default() },
+        };
+        let exists = !self.if_absent && self.if_mod_rev != Some(0);
+        let writes = if self.dry_run { Vec::new() } else { vec![requests::set_value(&key, value, exists)] };
+        let reply = requests::run_if(client, vec![compare], writes).await?;
+        if !reply.succeeded {
+            return Err(requests::conflict(client, &key).await);
+        }
+        let text = if self.dry_run { "The condition holds; nothing was written" } else { "OK" };
+        output.result(text, row!["revision" => reply.header.unwrap_or_default().revision, "written" => !self.dry_run])
+    }
+}

@@ -1,0 +1,319 @@
+//! `check perf` and `check datascale`: fixed loads with a verdict, as in etcdctl.
+//!
+//! Both write below a prefix that must be empty, and delete it afterwards. They use the client of
+//! the other commands, so all global flags apply.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{CompactionRequest, DefragmentRequest, PutRequest, RangeRequest};
+use tokio::time::Instant;
+
+use super::{
+    bench::{
+        driver::{Run, drive_steps},
+        flags::{complete_password, parse_duration},
+        keys::{KeySpace, draw},
+        metrics,
+        pace::{Arrivals, Pace, Ticket},
+        progress::Progress,
+        requests,
+        tally::Detail,
+        wire::Failure,
+    },
+    support::{
+        args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
+        client::{Client, Retry, address},
+        context::Context,
+        coordination::Signals,
+        error::{CliError, Kind},
+        gotext::quote,
+        output::{Output, row},
+    },
+};
+
+/// Further clients share these connections.
+const CONNECTIONS_MAX: usize = 50;
+/// Time limits of a put, and of each step of the cleanup.
+const PUT_TIMEOUT: Duration = Duration::from_secs(30);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(600);
+/// What `perf` requires: a share of the rate, and latencies in seconds. Source: etcdctl.
+const RATE_SHARE_MIN: f64 = 0.9;
+const SLOWEST_MAX: f64 = 0.5;
+const STDDEV_MAX: f64 = 0.1;
+
+/// Check the speed and the memory use of the cluster
+#[derive(Clone, Debug, clap::Subcommand)]
+#[command(after_help = "Examples:\n  quorate check perf\n  quorate check datascale")]
+pub enum Verb {
+    Perf(PerfArgs),
+    Datascale(DatascaleArgs),
+}
+
+/// Check that the cluster sustains a rate of writes for a minute
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = "Examples:\n  quorate check perf --load m")]
+pub struct PerfArgs {
+    /// Writes per second: s (150), m (1000), l (8000) or xl (15000)
+    #[arg(long, default_value = "s")]
+    load: String,
+    /// Prefix for the keys; it must have no keys, and is deleted afterwards
+    #[arg(long, default_value = "/etcdctl-check-perf/")]
+    prefix: String,
+    #[command(flatten)]
+    cleanup: Cleanup,
+    /// Write for this long instead of a minute
+    #[arg(long, value_parser = parse_duration, help_heading = HEADING)]
+    duration: Option<Duration>,
+}
+
+/// Check how much memory the first endpoint needs for a number of keys
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = "Examples:\n  quorate check datascale --load m")]
+pub struct DatascaleArgs {
+    /// Keys to write: s (10000), m (100000), l (1000000) or xl (3000000)
+    #[arg(long, default_value = "s")]
+    load: String,
+    /// Prefix for the keys; it must have no keys, and is deleted afterwards
+    #[arg(long, default_value = "/etcdctl-check-datascale/")]
+    prefix: String,
+    #[command(flatten)]
+    cleanup: Cleanup,
+    /// Write this many keys instead
+    #[arg(long, help_heading = HEADING)]
+    total: Option<u64>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct Cleanup {
+    /// Afterwards compact the history of the whole store
+    #[arg(long)]
+    auto_compact: bool,
+    /// Afterwards defragment the members at the endpoints
+    #[arg(long)]
+    auto_defrag: bool,
+    #[command(flatten)]
+    unused: UnusedArgs,
+}
+
+/// What a value of `--load` stands for.
+struct Size {
+    clients: usize,
+    rate: f64,
+    keys: u64,
+}
+
+/// The connections of a check, and its prefix.
+struct Writer<'a> {
+    global: Global,
+    output: Output,
+    connections: Vec<Client>,
+    prefix: &'a str,
+}
+
+impl Verb {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        match self {
+            Self::Perf(args) => Box::pin(args.run(context)).await,
+            Self::Datascale(args) => Box::pin(args.run(context)).await,
+        }
+    }
+}
+
+impl PerfArgs {
+    async fn run(&self, context: &Context) -> Result<(), CliError> {
+        let size = Size::named(&self.load)?;
+        let remedy = format!("'{} del --prefix {}'", context.personality.program(), self.prefix);
+        let writer = Writer::connect(context, &self.prefix, &remedy).await?;
+        let duration = self.duration.or(Some(Duration::from_secs(60)));
+        let pace = Pace { total: None, duration, rate: Some(size.rate), arrivals: Arrivals::Limited };
+        let run = writer.write(pace, size.clients, 256, 1024).await.map_err(general)?;
+        let cleaned = writer.clean_up(&self.cleanup).await;
+        let detail = run.tally.detail(run.elapsed);
+        let (text, passed) = perf_verdict(&detail, size.rate);
+        let row = row![
+            "passed" => passed,
+            "writes_per_second" => detail.per_second(),
+            "slowest_seconds" => detail.slowest(),
+            "stddev_seconds" => detail.stddev,
+            "errors" => run.tally.failed(),
+        ];
+        writer.output.line_or_row(&text, row)?;
+        cleaned?;
+        if passed { Ok(()) } else { Err(CliError::already_reported(Kind::General)) }
+    }
+}
+
+impl DatascaleArgs {
+    async fn run(&self, context: &Context) -> Result<(), CliError> {
+        let Size { clients, keys, .. } = Size::named(&self.load)?;
+        let keys = self.total.unwrap_or(keys);
+        let remedy = format!("{} del --prefix {}", context.personality.program(), self.prefix);
+        let writer = Writer::connect(context, &self.prefix, &remedy).await?;
+        let before = resident_bytes(&writer, "before").await?;
+        let load = format!("{keys} key-value pairs, 1024 bytes per key-value, {clients} concurrent clients");
+        writer.output.remark(&format!("Start data scale check for work load [{load}]."))?;
+        let run = writer.write(Pace { total: Some(keys), ..Pace::default() }, clients, 512, 512).await.map_err(general)?;
+        let after = resident_bytes(&writer, "after").await;
+        writer.clean_up(&self.cleanup).await?;
+        let used = (after? - before) / f64::from(1 << 20);
+        if run.interrupted {
+            return Err(CliError::new(Kind::Interrupted, "the check was interrupted"));
+        }
+        if run.tally.failed() > 0 {
+            writer.output.remark(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
+            return Err(CliError::already_reported(Kind::General));
+        }
+        writer.output.line_or_row(
+            &format!("PASS: Approximate system memory used : {used:.2} MB."),
+            row!["keys" => keys, "memory_mib" => used],
+        )
+    }
+}
+
+impl Size {
+    fn named(name: &str) -> Result<Size, CliError> {
+        match name {
+            "s" | "small" => Ok(Size { clients: 50, rate: 150.0, keys: 10_000 }),
+            "m" | "medium" => Ok(Size { clients: 200, rate: 1000.0, keys: 100_000 }),
+            "l" | "large" => Ok(Size { clients: 500, rate: 8000.0, keys: 1_000_000 }),
+            "xl" | "xLarge" => Ok(Size { clients: 1000, rate: 15_000.0, keys: 3_000_000 }),
+            _ => Err(CliError::new(Kind::Unsupported, format!("unknown load option {name}"))),
+        }
+    }
+}
+
+impl<'a> Writer<'a> {
+    /// Connects to the endpoints in turn. Fails if the prefix has keys.
+    async fn connect(context: &Context, prefix: &'a str, remedy: &str) -> Result<Self, CliError> {
+        let output = context.output()?;
+        if prefix.is_empty() {
+            return Err(CliError::new(Kind::InvalidInput, "--prefix must not be empty: the cleanup would delete all keys"));
+        }
+        let mut global = context.global.clone();
+        complete_password(&global.user, &mut global.password).map_err(general)?;
+        let (mut connections, mut rotated) = (Vec::new(), global.clone());
+        for _ in 0..CONNECTIONS_MAX {
+            let client = Client::new(&rotated)?;
+            // This read also connects and logs in, which must not count as latency.
+            let request = RangeRequest { limit: 1, ..requests::with_prefix(prefix) };
+            let found = client.call(Retry::Idempotent, request, async |to, request| to.kv().range(request).await).await?;
+            if !found.kvs.is_empty() {
+                let text = format!("prefix {} has keys. Delete with {remedy} first", quote(prefix.as_bytes()));
+                return Err(CliError::new(Kind::InvalidInput, text));
+            }
+            connections.push(client);
+            rotated.endpoints.rotate_left(1);
+        }
+        Ok(Writer { global, output, connections, prefix })
+    }
+
+    async fn write(&self, pace: Pace, clients: usize, key_bytes: usize, value_bytes: usize) -> anyhow::Result<Run> {
+        let space = KeySpace::binary(1 << 63, key_bytes)?;
+        let value = Bytes::from(vec![0; value_bytes]);
+        let put = &async |n: usize, ticket: Ticket| {
+            let key = [self.prefix.as_bytes(), &space.key(draw(0, ticket.step) % space.keys())].concat().into();
+            let request = PutRequest { key, value: value.clone(), ..PutRequest::default() };
+            let (client, deadline) = (&self.connections[n % CONNECTIONS_MAX], Some(Instant::now() + PUT_TIMEOUT));
+            let put = client.call_until(deadline, Retry::AtMostOnce, request, async |to, request| to.kv().put(request).await);
+            put.await.map(drop).map_err(|error| Failure::Other(error.to_string()))
+        };
+        drive_steps(pace, clients, &Progress::on_terminal("", &pace), &|n, ticket| Box::pin(put(n, ticket))).await
+    }
+
+    /// Deletes the prefix, and compacts and defragments if asked to. A further interrupt ends this.
+    async fn clean_up(&self, cleanup: &Cleanup) -> Result<(), CliError> {
+        let outcome = tokio::select! {
+            outcome = Box::pin(self.delete_and_shrink(cleanup)) => outcome,
+            Ok(()) = Signals::next() => Err(CliError::new(Kind::Interrupted, "interrupted")),
+        };
+        outcome.map_err(|error| error.wrapped(|text| format!("cannot clean up after writing to {}: {text}", self.prefix)))
+    }
+
+    async fn delete_and_shrink(&self, cleanup: &Cleanup) -> Result<(), CliError> {
+        let (client, until) = (&self.connections[0], || Some(Instant::now() + CLEANUP_TIMEOUT));
+        client.connection(client.deadline()).await?;
+        let request = requests::deletion(requests::with_prefix(self.prefix));
+        let deleted = client
+            .call_until(until(), Retry::Idempotent, request, async |to, request| to.kv().delete_range(request).await)
+            .await?;
+        if cleanup.auto_compact {
+            let revision = requests::revision(&deleted.header);
+            self.output.remark(&format!("Compacting with revision {revision}"))?;
+            let request = CompactionRequest { revision, physical: true };
+            client.call_until(until(), Retry::AtMostOnce, request, async |to, request| to.kv().compact(request).await).await?;
+            self.output.remark(&format!("Compacted with revision {revision}"))?;
+        }
+        for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
+            let (member, name) = (Client::for_endpoint(&self.global, endpoint)?, quote(endpoint.as_bytes()));
+            self.output.remark(&format!("Defragmenting {name}"))?;
+            member.connection(member.deadline()).await?;
+            member
+                .call_until(until(), Retry::AtMostOnce, DefragmentRequest {}, async |to, request| {
+                    to.maintenance().defragment(request).await
+                })
+                .await?;
+            self.output.remark(&format!("Defragmented {name}"))?;
+        }
+        Ok(())
+    }
+}
+
+async fn resident_bytes(Writer { global, output, .. }: &Writer<'_>, when: &str) -> Result<f64, CliError> {
+    let url = address(&global.endpoints[0], global.tls_by_default())?;
+    let tls = if url.starts_with("https:") || url.starts_with("unixs:") { Some(Arc::new(global.tls()?)) } else { None };
+    let usage = metrics::read(&url, tls.as_ref(), global.command_timeout).await;
+    if usage.is_err() {
+        output.remark(&format!("FAIL: Could not read process_resident_memory_bytes {when} the put operations."))?;
+    }
+    Ok(usage.map_err(general)?.memory_bytes as f64)
+}
+
+/// Returns the output of `perf`, and whether the check has passed.
+fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
+    let (mut text, mut passed) = (error_lines(detail), detail.errors.is_empty());
+    let (reached, slowest, stddev) = (detail.per_second(), detail.slowest(), detail.stddev);
+    let writes = format!("{} writes/s", reached as u64 + 1);
+    for (is_good, good, bad, value) in [
+        (reached / rate > RATE_SHARE_MIN, "PASS: Throughput is", "FAIL: Throughput too low:", writes),
+        (slowest <= SLOWEST_MAX, "PASS: Slowest request took", "Slowest request took too long:", format!("{slowest:.6}s")),
+        (stddev <= STDDEV_MAX, "PASS: Stddev is", "Stddev too high:", format!("{stddev:.6}s")),
+    ] {
+        text += &format!("{} {value}\n", if is_good { good } else { bad });
+        passed &= is_good;
+    }
+    (text + if passed { "PASS" } else { "FAIL" }, passed)
+}
+
+fn error_lines(detail: &Detail) -> String {
+    let mut text = if detail.errors.is_empty() { "" } else { "FAIL: too many errors\n" }.to_owned();
+    for (error, count) in &detail.errors {
+        text += &format!("FAIL: ERROR({error}) -> {count}\n");
+    }
+    text
+}
+
+fn general(error: anyhow::Error) -> CliError {
+    CliError::caused(Kind::General, error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_limit_fails_the_perf_check() {
+        let good = Detail { elapsed: Duration::from_secs(1), latencies: vec![(0.5, 136)], stddev: 0.1, ..Detail::default() };
+        let text = "PASS: Throughput is 137 writes/s\nPASS: Slowest request took 0.500000s\nPASS: Stddev is 0.100000s\nPASS";
+        assert_eq!(perf_verdict(&good, 150.0), (text.to_owned(), true));
+        for (detail, line) in [
+            (Detail { latencies: vec![(0.5, 135)], ..good.clone() }, "FAIL: Throughput too low: 136 writes/s\n"),
+            (Detail { latencies: vec![(0.6, 136)], ..good.clone() }, "\nSlowest request took too long: 0.600000s\n"),
+            (Detail { stddev: 0.2, ..good.clone() }, "\nStddev too high: 0.200000s\n"),
+            (Detail { errors: [("x".to_owned(), 2)].into(), ..good }, "FAIL: too many errors\nFAIL: ERROR(x) -> 2\n"),
+        ] {
+            let (text, passed) = perf_verdict(&detail, 150.0);
+            assert!(!passed && text.contains(line) && text.ends_with("\nFAIL"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The keys of a snapshot in the order of their names.
+//!
+//! A snapshot is ordered by revision. So the names are sorted in memory, and the values wait in a
+//! temporary file.
+
+use crate::cmd::{
+    snapshot::failure,
+    support::error::{CliError, Kind},
+};
+use bytes::Bytes;
+use prost::Message;
+use quorate_core::offline::backup::{self, BackupContents};
+use quorate_proto::mvccpb::KeyValue;
+use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
+
+pub struct SnapshotKeys {
+    /// The offset and length of each key's value.
+    index: BTreeMap<Bytes, (u64, usize)>,
+    values: File,
+    length: u64,
+}
+
+impl SnapshotKeys {
+    /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
+    pub fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
+        backup::status(path).map_err(failure)?;
+        let mut keys = Self {
+            index: BTreeMap::new(),
+            values: tempfile::tempfile().map_err(CliError::of_file(&std::env::temp_dir()))?,
+            length: 0,
+        };
+        let mut added = Ok(());
+        let read = BackupContents::open(path).map_err(failure)?.records(|_, _, record| {
+            added = keys.add(record, prefix);
+            added.is_ok()
+        });
+        added.and(read.map_err(failure)).map(|()| keys)
+    }
+
+    /// Removes and returns the first key.
+    pub fn pop(&mut self) -> Result<Option<KeyValue>, CliError> {
+        let Some((key, (offset, length))) = self.index.pop_first() else { return Ok(None) };
+        let mut value = vec![0; length];
+        self.values.read_exact_at(&mut value, offset)?;
+        Ok(Some(KeyValue { key, value: value.into(), ..Default::default() }))
+    }
+
+    fn add(&mut self, record: &[u8], prefix: &[u8]) -> Result<(), CliError> {
+        let kv = KeyValue::decode(record).map_err(|error| CliError::caused(Kind::General, error))?;
+        // The record of a deletion has only the key.
+        if kv.version == 0 {
+            self.index.remove(&kv.key);
+        } else if kv.key.starts_with(prefix) {
+            self.values.write_all_at(&kv.value, self.length)?;
+            self.index.insert(kv.key, (self.length, kv.value.len()));
+            self.length += kv.value.len() as u64;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! `diff`: compares the keys of two revisions, two clusters, or a snapshot and a cluster.
+
+mod backup_keys;
+
+use super::support::{
+    args::global::Global,
+    client::Client,
+    context::Session,
+    error::{CliError, Kind},
+    key,
+    keys::{progress, requests::with_prefix, scan::Scan, text_diff},
+    output::{self, Cell, List, Output, row},
+};
+use backup_keys::SnapshotKeys;
+use bytes::Bytes;
+use console::{Color, style};
+use quorate_proto::mvccpb::KeyValue;
+use serde_json::Value;
+use std::{ffi::OsString, path::PathBuf};
+
+/// Compare keys with a revision, another cluster or a snapshot
+///
+/// The --from flags name the old side. The new side is the cluster of --endpoints. Names and values are compared, not revisions or
+/// leases.
+#[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("from").required(true).multiple(true))]
+pub struct Args {
+    /// Compare only the keys that begin with this
+    prefix: Option<OsString>,
+
+    /// Revision of the old side
+    #[arg(long, value_name = "REVISION", group = "from", value_parser = clap::value_parser!(i64).range(1..))]
+    from_rev: Option<i64>,
+
+    /// Cluster of the old side; it gets the same user and certificates
+    #[arg(long, value_name = "LIST", value_delimiter = ',', group = "from")]
+    from_endpoints: Vec<String>,
+
+    /// Snapshot that is the old side
+    #[arg(long, value_name = "FILE", group = "from", conflicts_with_all = ["from_rev", "from_endpoints"])]
+    from_snapshot: Option<PathBuf>,
+
+    /// Revision of the new side, 0 for the newest
+    #[arg(long, value_name = "REVISION", default_value = "0")]
+    to_rev: i64,
+
+    /// Omit the values
+    #[arg(long)]
+    keys_only: bool,
+
+    /// Exit with code 7 if there is a difference
+    #[arg(long)]
+    exit_code: bool,
+}
+
+impl Args {
+    pub async fn run(self, Session { client, output }: &Session, global: &Global) -> Result<(), CliError> {
+        let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
+        let other = match &self.from_endpoints[..] {
+            [] => client.clone(),
+            endpoints => Client::new(&Global { endpoints: endpoints.to_vec(), ..global.clone() })?,
+        };
+        let mut old_side = match &self.from_snapshot {
+            Some(path) => OldSide::Snapshot(SnapshotKeys::read(path, &prefix)?),
+            None => OldSide::Cluster(Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?),
+        };
+        let mut new_side = Scan::start(client, with_prefix(&prefix, self.to_rev)).await?;
+        let (bar, mut list, mut differs) = (progress::bar("Comparing", Some(new_side.count)), output.list(), false);
+        let (mut next_old, mut next_new) = (old_side.next().await?, new_side.next().await?);
+        while let Some(key) = next_old.iter().chain(&next_new).map(|kv| kv.key.clone()).min() {
+            let [old, new] = [&mut next_old, &mut next_new].map(|next| next.take_if(|kv| kv.key == key).map(|kv| kv.value));
+            if old.is_some() {
+                next_old = old_side.next().await?;
+            }
+            if new.is_some() {
+                next_new = new_side.next().await?;
+                bar.inc(1);
+            }
+            if old != new {
+                differs = true;
+                bar.suspend(|| self.print(output, &mut list, key, [old, new]))?;
+            }
+        }
+        drop(bar);
+        list.end()?;
+        if differs && self.exit_code { Err(CliError::already_reported(Kind::Unmet)) } else { Ok(()) }
+    }
+
+    fn print(&self, output: &Output, list: &mut List<'_>, key: Bytes, values: [Option<Bytes>; 2]) -> Result<(), CliError> {
+        let (colour, change) = match values {
+            [None, _] => (Color::Green, "added"),
+            [_, None] => (Color::Red, "removed"),
+            _ => (Color::Magenta, "changed"),
+        };
+        if output.has_layout() || self.keys_only {
+            let mut row = row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
+            if !self.keys_only {
+                row.extend(["old", "new"].into_iter().zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))));
+            }
+            return list.push(row);
+        }
+        let [old, new] = values.map(Option::unwrap_or_default);
+        let title = style(format!("{change} {}", Cell::Key(key).display(output.decode()))).bold();
+        let lines = text_diff::lines(&old, &new, output.decode(), console::colors_enabled());
+        output::line(format!("{title}\n{lines}").trim_end_matches('\n'))
+    }
+}
+
+enum OldSide<'c> {
+    Cluster(Scan<'c>),
+    Snapshot(SnapshotKeys),
+}
+
+impl OldSide<'_> {
+    async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
+        match self {
+            Self::Cluster(scan) => scan.next().await,
+            Self::Snapshot(keys) => keys.pop(),
+        }
+    }
+}

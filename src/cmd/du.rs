@@ -1,0 +1,49 @@
+//! `du`: shows which prefixes use the space.
+
+use super::support::{
+    client::Retry,
+    context::Context,
+    error::{CliError, note},
+    key,
+    output::{Cell, row},
+    own_calls::own_call_error,
+};
+use quorate_proto::storage::{PrefixUsage, UsageRequest};
+use std::ffi::OsString;
+
+/// Show keys, bytes and versions by prefix, the largest first
+///
+/// Bytes are those of keys and values, without compression. Versions include the history.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// Count only the keys with this prefix
+    prefix: Option<OsString>,
+    /// Levels of paths to show below the prefix
+    #[arg(long, value_name = "LEVELS", default_value = "1")]
+    depth: u32,
+}
+
+impl Args {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        let session = context.session()?;
+        let request = UsageRequest { prefix: key::bytes(self.prefix.unwrap_or_default()), depth: self.depth };
+        let call = session
+            .client
+            .call(Retry::Idempotent, request, async |connection, request| connection.storage().usage(request).await);
+        let usage = call.await.map_err(own_call_error)?;
+        if usage.more {
+            note(format_args!("Only the {} largest prefixes are shown.", usage.paths.len()));
+        }
+        let total = PrefixUsage { prefix: "(total)".into(), ..usage.total.unwrap_or_default() };
+        let rows = usage.paths.into_iter().chain([total]).map(|path| {
+            row![
+                "prefix" => Cell::Key(path.prefix),
+                "keys" => path.keys,
+                "bytes" => Cell::Size(path.bytes.cast_signed()),
+                "versions" => path.versions,
+                "version_bytes" => Cell::Size(path.version_bytes.cast_signed()),
+            ]
+        });
+        session.output.rows(&rows.collect::<Vec<_>>())
+    }
+}

@@ -1,0 +1,106 @@
+//! `edit`: changes a value in the user's editor.
+
+use super::support::{
+    client::Client,
+    context::Session,
+    coordination::Signals,
+    error::{CliError, Kind, note},
+    gotext::quote,
+    key,
+    keys::{requests, text_diff},
+    output::{self, Decode, row},
+};
+use bytes::Bytes;
+use quorate_proto::mvccpb::KeyValue;
+use std::{env, ffi::OsString, fs, path::Path};
+
+/// Change a value in your editor, without overwriting other changes
+///
+/// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease. A final newline is removed unless the old value had one. If
+/// another client has changed the key meanwhile, that change is shown, your text is kept in a file, and the exit code is 7.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Key to change or create
+    #[arg(value_name = "KEY")]
+    name: OsString,
+
+    /// Show the change and discard it
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Args {
+    pub async fn run(self, Session { client, output }: &Session, endpoints: &[String]) -> Result<(), CliError> {
+        let key = key::bytes(self.name);
+        let old = requests::get(client, &key, 0).await?.0.unwrap_or(KeyValue { key, ..Default::default() });
+        if old.value.contains(&0) || str::from_utf8(&old.value).is_err() {
+            let error = CliError::new(Kind::General, format!("the value of {} is not text", quote(&old.key)));
+            return Err(error.hint("An editor could damage it. Use `quorate cas --file`."));
+        }
+        // Ctrl-C is meant for the editor. It must not end this process and leave the file behind.
+        let _signals = Signals::listen()?;
+        let mut file = tempfile::Builder::new().prefix("quorate-edit-").tempfile()?.into_temp_path();
+        let new = run_editor(&file, &old.value)
+            .await
+            .map_err(|error| if fs::read(&file).is_ok_and(|text| text != old.value) { keep(&mut file, error) } else { error })?;
+        if new == old.value {
+            return output.result("Unchanged", row!["revision" => old.mod_revision, "written" => false]);
+        }
+        if self.dry_run {
+            return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
+        }
+        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| keep(&mut file, error))?;
+        output.result("OK", row!["revision" => revision, "written" => true])
+    }
+}
+
+fn keep(file: &mut tempfile::TempPath, error: CliError) -> CliError {
+    file.disable_cleanup(true);
+    error.wrapped(|text| format!("{text}; your text is in {}", file.display()))
+}
+
+async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
+    fs::write(file, old).map_err(CliError::of_file(file))?;
+    let editor = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| env::var(name).ok()).find(|editor| !editor.is_empty());
+    let editor = editor.as_deref().unwrap_or("vi");
+    // The variable may have arguments after the program.
+    let status =
+        tokio::process::Command::new("sh").args(["-c", &format!("exec {editor} \"$1\""), "sh"]).arg(file).status().await?;
+    if !status.success() {
+        return Err(CliError::new(Kind::General, format!("the editor {editor:?} failed ({status}); nothing was written")));
+    }
+    let mut new = fs::read(file).map_err(CliError::of_file(file))?;
+    if !old.ends_with(b"\n") && new.pop_if(|byte| *byte == b'\n').is_some() {
+        fs::write(file, &new).map_err(CliError::of_file(file))?;
+    }
+    Ok(new.into())
+}
+
+/// Writes the value if the key is unchanged, and returns the new revision.
+async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoints: &[String]) -> Result<i64, CliError> {
+    let write = requests::set_value(&old.key, new, old.mod_revision != 0);
+    let reply = requests::run_if(client, vec![requests::modified_at(&old.key, old.mod_revision)], vec![write]).await?;
+    if reply.succeeded {
+        return Ok(reply.header.unwrap_or_default().revision);
+    }
+    let now = requests::get(client, &old.key, 0).await?.0.unwrap_or_default();
+    let change = text_diff::lines(&old.value, &now.value, Decode::Auto, console::colors_enabled_stderr());
+    note(format_args!("The other change:\n{change}"));
+    let (key, verb) = (quote(&old.key), if now.mod_revision == 0 { "deleted" } else { "changed" });
+    // The command must reach the same cluster. A flag beside one of these variables is an error.
+    let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"].iter().any(|name| env::var_os(name).is_some());
+    let cluster =
+        if is_in_environment { String::new() } else { format!(" --endpoints {}", shell_word(endpoints.join(",").as_bytes())) };
+    let command =
+        format!("quorate cas{cluster} --if-mod-rev {} --file {} -- {}", now.mod_revision, file.display(), shell_word(&old.key));
+    Err(CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it"))
+        .hint(format!("Merge the other change into that file, then run:\n  {command}")))
+}
+
+/// Quotes a key for a shell. In double quotes, the shell would run a `$(command)` in the key.
+fn shell_word(key: &[u8]) -> String {
+    match str::from_utf8(key) {
+        Ok(text) if !text.contains(|c: char| c == '\'' || c.is_control()) => format!("'{text}'"),
+        _ => format!("$'{}'", key.escape_ascii()),
+    }
+}

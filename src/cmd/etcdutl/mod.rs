@@ -1,0 +1,99 @@
+//! `etcdutl`: the commands for snapshot files, under the names that they have in etcd.
+
+mod migrate;
+
+use std::{
+    fs::{File, TryLockError},
+    path::Path,
+    process::ExitCode,
+    time::{Duration, Instant},
+};
+
+use clap::{CommandFactory, Parser, Subcommand};
+
+use super::{
+    completion, defrag,
+    snapshot::{hashkv, restore, status},
+    support::{
+        error::{CliError, Kind},
+        gotext::parse_duration,
+        output::{Format, Output},
+    },
+    version,
+};
+
+/// Work with snapshots of etcd and quorate; no server is needed
+#[derive(Debug, Parser)]
+#[command(name = "etcdutl", disable_help_subcommand = true)]
+pub struct Cli {
+    /// Set the output format: fields, json, simple or table
+    #[arg(short, long, global = true, value_name = "FORMAT", default_value = "simple")]
+    write_out: String,
+
+    /// How long to wait for an etcd to release its database; 0 for no limit
+    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    timeout: Duration,
+
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Debug, Subcommand)]
+enum Verb {
+    #[command(subcommand)]
+    Snapshot(Snapshot),
+    Hashkv(hashkv::Args),
+    Defrag(defrag::Offline),
+    Migrate(storage_version::Args),
+    #[command(override_usage = "etcdutl completion <shell>")]
+    Completion(completion::Args),
+    /// Print the version
+    Version,
+}
+
+/// Print the summary of a snapshot, or make a new cluster from it
+#[derive(Debug, Subcommand)]
+enum Snapshot {
+    Status(status::Args),
+    Restore(restore::Args),
+}
+
+impl Cli {
+    /// # Errors
+    /// Those of the command; an unknown output format.
+    pub fn run(self) -> Result<ExitCode, CliError> {
+        let format = Format::by_name(&self.write_out);
+        let output = Output::new(format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?, false);
+        match &self.verb {
+            Verb::Hashkv(args) => args.args.iter().for_each(|path| wait_until_released(path.as_ref(), self.timeout)),
+            Verb::Migrate(args) => wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout),
+            _ => {}
+        }
+        match self.verb {
+            Verb::Snapshot(Snapshot::Status(args)) => args.run(&output)?,
+            Verb::Snapshot(Snapshot::Restore(args)) => args.run(&output)?,
+            Verb::Hashkv(args) => args.run(&output)?,
+            Verb::Defrag(args) => args.run(&output)?,
+            Verb::Migrate(args) => args.run()?,
+            Verb::Completion(args) => args.run("etcdutl")?,
+            Verb::Version => version::print_etcd_program("etcdutl")?,
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Responds to a completion script.
+pub fn complete(text: &str) -> Result<(), CliError> {
+    let mut root = Cli::command();
+    root.build();
+    completion::respond(&root, text)
+}
+
+/// Waits for an etcd that is stopping. The command itself reports a missing or locked file.
+fn wait_until_released(path: &Path, limit: Duration) {
+    const POLL: Duration = Duration::from_millis(50);
+    let (Ok(file), began) = (File::open(path), Instant::now()) else { return };
+    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) && (limit.is_zero() || began.elapsed() < limit) {
+        std::thread::sleep(POLL);
+    }
+}

@@ -1,0 +1,63 @@
+//! The proxy's HTTP pages: health checks and metrics.
+
+use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use quorate_proto::etcdserverpb::RangeRequest;
+use serde_json::json;
+use tonic::{Code, body::Body};
+
+use super::{
+    Proxy,
+    wire::{Call, RANGE, encode},
+};
+use crate::cmd::support::{client::fetch_page, proxy::endpoints::DIAL_TIMEOUT};
+
+const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
+const JSON: &str = "application/json";
+
+pub async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
+    let (status, kind, text) = match path {
+        "/health" | "/proxy/health" => match check_health(proxy).await {
+            Ok(()) => (StatusCode::OK, JSON, json!({"health": "true", "reason": ""}).to_string()),
+            Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, JSON, json!({"health": "false", "reason": reason}).to_string()),
+        },
+        "/metrics" => match fetch_page(&proxy.upstream.current().connector, path, DIAL_TIMEOUT).await {
+            Ok(page) => (StatusCode::OK, TEXT, page.into_body()),
+            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, TEXT, format!("{error:#}\n")),
+        },
+        "/proxy/metrics" => (StatusCode::OK, TEXT, metrics(proxy)),
+        _ => (StatusCode::NOT_FOUND, TEXT, "404 page not found\n".to_owned()),
+    };
+    let mut response = Response::new(Body::new(text));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
+}
+
+/// Tries a linearizable read. A refusal for a missing login is an answer too.
+async fn check_health(proxy: &Proxy) -> Result<(), String> {
+    let request = encode(&RangeRequest { key: "health".into(), ..RangeRequest::default() });
+    match tokio::time::timeout(DIAL_TIMEOUT, proxy.upstream.unary(&Call::new(RANGE), request)).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(status)) if matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument) => Ok(()),
+        Ok(Err(status)) => Err(format!("GET ERROR:{}", status.message())),
+        Err(_) => Err("GET ERROR:context deadline exceeded".to_owned()),
+    }
+}
+
+/// Returns the proxy's metrics, with etcd's names and types.
+fn metrics(proxy: &Proxy) -> String {
+    let (watchers, events) = proxy.feeds.savings();
+    let cache = proxy.cache.lock();
+    let mut text = String::new();
+    for (name, kind, help, value) in [
+        ("cache_hits", "gauge", "Serializable reads that the cache has answered", cache.hits),
+        ("cache_keys", "gauge", "Entries of the cache", cache.entry_count() as u64),
+        ("cache_misses", "gauge", "Serializable reads that were forwarded", cache.misses),
+        ("events_coalescing", "counter", "Watch responses that merging has saved the cluster", events),
+        ("watchers_coalescing", "gauge", "Watches that merging saves the cluster", watchers),
+    ] {
+        let name = format!("etcd_grpc_proxy_{name}_total");
+        text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n");
+    }
+    text
+}

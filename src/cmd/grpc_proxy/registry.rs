@@ -1,0 +1,84 @@
+//! Endpoint discovery: proxies register under a key prefix, and list each other as the members.
+//!
+//! The entries have etcd's format, so both kinds of proxies can share a prefix.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, Member, MemberListResponse, PutRequest,
+    RangeRequest, RangeResponse,
+};
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+
+use super::{
+    Proxy,
+    wire::{Call, RANGE, decode, encode},
+};
+use crate::cmd::support::{key::prefix_end, proxy::endpoints::DIAL_TIMEOUT};
+
+const REGISTER_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// Returns the registered proxies, or this one if there are none.
+pub async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Status> {
+    let mut members = Vec::new();
+    if !proxy.flags.resolver_prefix.is_empty() {
+        let key = entry_key(proxy, "");
+        let request = RangeRequest { range_end: prefix_end(&key), key, serializable: true, ..RangeRequest::default() };
+        let call = Call { path: RANGE.to_owned(), metadata: call.metadata.clone() };
+        let entries: RangeResponse = decode(&proxy.upstream.unary(&call, encode(&request)).await?)?;
+        members.extend(entries.kvs.iter().filter_map(|entry| read_entry(&entry.value)));
+    }
+    if members.is_empty() {
+        members.push(member(&host_name(), &proxy.flags.advertise_client_url));
+    }
+    Ok(encode(&MemberListResponse { header: None, members }))
+}
+
+/// Keeps this proxy registered, if the flags ask for it.
+pub async fn stay_registered(proxy: &Proxy) {
+    while !proxy.flags.resolver_prefix.is_empty() {
+        if let Err(error) = register_and_renew(proxy).await {
+            tracing::warn!(%error, "the registration of the proxy has failed; trying again");
+        }
+        sleep(REGISTER_AGAIN_AFTER).await;
+    }
+}
+
+async fn register_and_renew(proxy: &Proxy) -> anyhow::Result<()> {
+    let send = async |path, request| anyhow::Ok(timeout(DIAL_TIMEOUT, proxy.upstream.unary(&Call::new(path), request)).await??);
+    let grant = LeaseGrantRequest { ttl: proxy.flags.resolver_ttl, id: 0 };
+    let LeaseGrantResponse { id, mut ttl, .. } = decode(&send("/etcdserverpb.Lease/LeaseGrant", encode(&grant)).await?)?;
+    let address = &proxy.flags.advertise_client_url;
+    let entry = json!({"Op": 0, "Addr": address, "Metadata": json!({"name": host_name()}).to_string()});
+    let put = PutRequest { key: entry_key(proxy, address), value: entry.to_string().into(), lease: id, ..PutRequest::default() };
+    send("/etcdserverpb.KV/Put", encode(&put)).await?;
+    tracing::info!(address, "registered the proxy");
+    while ttl > 0 {
+        sleep(Duration::from_secs(ttl as u64) / 3).await;
+        let renewed = send("/etcdserverpb.Lease/LeaseKeepAlive", encode(&LeaseKeepAliveRequest { id })).await?;
+        ttl = decode::<LeaseKeepAliveResponse>(&renewed)?.ttl;
+    }
+    anyhow::bail!("its lease has expired")
+}
+
+fn entry_key(proxy: &Proxy, address: &str) -> Bytes {
+    [&proxy.namespace.0[..], proxy.flags.resolver_prefix.as_bytes(), b"/", address.as_bytes()].concat().into()
+}
+
+/// Returns `None` for a key that no proxy has written.
+fn read_entry(value: &[u8]) -> Option<Member> {
+    let entry: Value = serde_json::from_slice(value).ok()?;
+    let metadata: Value = serde_json::from_str(entry["Metadata"].as_str()?).ok()?;
+    Some(member(metadata["name"].as_str()?, entry["Addr"].as_str()?))
+}
+
+fn member(name: &str, address: &str) -> Member {
+    Member { name: name.to_owned(), client_ur_ls: vec![address.to_owned()], ..Member::default() }
+}
+
+fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}

@@ -1,0 +1,208 @@
+//! The proxy's watches at the member, each with the watchers that it feeds.
+
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message;
+use quorate_proto::etcdserverpb::{WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
+    task::AbortHandle,
+};
+use tonic::{Status, Streaming};
+
+use crate::cmd::grpc_proxy::{
+    upstream::for_client,
+    wire::{Caller, decode, encode},
+};
+
+/// Bytes that may wait for a watcher, or one larger response. Then the watcher loses its feed.
+const QUEUE_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Memory of a waiting response besides its contents.
+const RESPONSE_OVERHEAD_BYTES: usize = 512;
+
+type Received = Result<Arc<WatchResponse>, Status>;
+
+#[derive(Default)]
+pub struct Feeds {
+    topics: Mutex<HashMap<Topic, Vec<Feed>>>,
+    next_id: AtomicU64,
+    responses_saved: AtomicU64,
+}
+
+/// Feeds with equal topics get the same events.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Topic {
+    pub member: String,
+    pub caller: Caller,
+    /// The request without its start revision.
+    pub request: Bytes,
+}
+
+/// How far a feed has got.
+#[derive(Clone, Copy)]
+pub struct Position {
+    /// The feed will deliver all revisions from this one on.
+    next: i64,
+    /// Whether it has caught up with the member.
+    is_current: bool,
+}
+
+impl Position {
+    pub fn new(next: i64, response: &WatchResponse) -> Self {
+        Self { next, is_current: next > response.header.unwrap_or_default().revision }
+    }
+
+    /// Whether the watchers of another feed can move here, without a gap and without a long wait.
+    fn can_replace(self, other: Self) -> bool {
+        self.next == other.next || (self.is_current && self.next < other.next)
+    }
+}
+
+struct Feed {
+    id: u64,
+    position: Position,
+    queues: HashMap<u64, Queue>,
+    requests: mpsc::Sender<Bytes>,
+    reader: AbortHandle,
+}
+
+impl Drop for Feed {
+    fn drop(&mut self) {
+        self.reader.abort();
+    }
+}
+
+struct Queue {
+    sender: mpsc::UnboundedSender<(Received, OwnedSemaphorePermit)>,
+    free_bytes: Arc<Semaphore>,
+}
+
+/// A watcher's end of its queue. The feed ends with its last subscription.
+pub struct Subscription {
+    feeds: Arc<Feeds>,
+    topic: Topic,
+    id: u64,
+    receiver: mpsc::UnboundedReceiver<(Received, OwnedSemaphorePermit)>,
+}
+
+impl Feeds {
+    /// Makes a feed of a watch that the member has just created.
+    pub fn add(
+        self: &Arc<Self>,
+        topic: Topic,
+        position: Position,
+        requests: mpsc::Sender<Bytes>,
+        responses: Streaming<Bytes>,
+    ) -> Subscription {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let queues = [(id, Queue { sender, free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) })].into();
+        self.change(&topic, |feeds| {
+            // The lock keeps the reader from publishing before its feed exists.
+            let reader = tokio::spawn(Arc::clone(self).read(topic.clone(), id, responses)).abort_handle();
+            feeds.push(Feed { id, position, queues, requests, reader });
+            // The member may still cancel a watch that begins in the past, because of a compaction.
+            if position.is_current {
+                let last = feeds.len() - 1;
+                merge(feeds, last);
+            }
+        });
+        Subscription { feeds: Arc::clone(self), topic, id, receiver }
+    }
+
+    /// Ends the feeds from other members, so that their watchers resume at this member. A member
+    /// that is cut off from the cluster keeps its watches open, but sends no events.
+    pub fn keep_only(&self, member: &str) {
+        self.topics.lock().retain(|topic, _| topic.member == member);
+    }
+
+    /// Returns the watches that merging saves the cluster now, and the responses that it has saved.
+    pub fn savings(&self) -> (u64, u64) {
+        let watches = self.topics.lock().values().flatten().map(|feed| feed.queues.len() as u64 - 1).sum();
+        (watches, self.responses_saved.load(Ordering::Relaxed))
+    }
+
+    async fn read(self: Arc<Self>, topic: Topic, id: u64, mut responses: Streaming<Bytes>) {
+        let mut is_open = true;
+        while is_open {
+            let received: Received = match responses.message().await {
+                Ok(Some(response)) => decode(&response).map(Arc::new),
+                Ok(None) => Err(Status::unavailable("the member has ended the watch")),
+                Err(status) => Err(for_client(status)),
+            };
+            is_open = received.as_ref().is_ok_and(|response| !response.canceled);
+            self.change(&topic, |feeds| self.publish(feeds, id, &received));
+        }
+    }
+
+    fn publish(&self, feeds: &mut Vec<Feed>, id: u64, received: &Received) {
+        let Some(at) = feeds.iter().position(|feed| feed.id == id) else { return };
+        let feed = &mut feeds[at];
+        self.responses_saved.fetch_add(feed.queues.len() as u64 - 1, Ordering::Relaxed);
+        let bytes = received.as_ref().map_or(0, |response| response.encoded_len() + RESPONSE_OVERHEAD_BYTES).min(QUEUE_BYTES_MAX);
+        feed.queues.retain(|_, queue| {
+            let space = Arc::clone(&queue.free_bytes).try_acquire_many_owned(bytes as u32);
+            space.is_ok_and(|space| queue.sender.send((received.clone(), space)).is_ok())
+        });
+        match received {
+            Ok(response) if !response.canceled => {
+                feed.position = Position::new(feed.position.next.max(last_revision(response) + 1), response);
+                merge(feeds, at);
+            }
+            _ => drop(feeds.remove(at)),
+        }
+    }
+
+    /// Changes the feeds of a topic, and then ends those without watchers.
+    fn change(&self, topic: &Topic, change: impl FnOnce(&mut Vec<Feed>)) {
+        let mut topics = self.topics.lock();
+        let (topic, mut feeds) = topics.remove_entry(topic).unwrap_or_else(|| (topic.clone(), Vec::new()));
+        change(&mut feeds);
+        feeds.retain(|feed| !feed.queues.is_empty());
+        if !feeds.is_empty() {
+            topics.insert(topic, feeds);
+        }
+    }
+}
+
+/// Moves the watchers of a feed to another one, if one can replace it.
+fn merge(feeds: &mut [Feed], from: usize) {
+    if let Some(to) = (0..feeds.len()).find(|to| *to != from && feeds[*to].position.can_replace(feeds[from].position)) {
+        let queues = std::mem::take(&mut feeds[from].queues);
+        feeds[to].queues.extend(queues);
+    }
+}
+
+impl Subscription {
+    /// Returns the next response. Cancel-safe.
+    pub async fn next(&mut self) -> Received {
+        self.receiver.recv().await.map_or_else(|| Err(Status::unavailable("the feed has ended")), |(received, _)| received)
+    }
+
+    /// Asks the member for a progress notification.
+    pub fn ask_progress(&self) {
+        let request = encode(&WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) });
+        // All feeds of the topic ask, since they may be merged meanwhile. A full channel has asked.
+        self.feeds.change(&self.topic, |feeds| feeds.iter().for_each(|feed| drop(feed.requests.try_send(request.clone()))));
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.feeds.change(&self.topic, |feeds| feeds.iter_mut().for_each(|feed| drop(feed.queues.remove(&self.id))));
+    }
+}
+
+/// Returns the revision up to which a watch is complete with this response.
+pub fn last_revision(response: &WatchResponse) -> i64 {
+    let last = response.events.last().and_then(|event| event.kv.as_ref());
+    last.map_or(response.header.unwrap_or_default().revision, |pair| pair.mod_revision)
+}

@@ -1,0 +1,99 @@
+//! `log`: lists the versions of a key.
+//!
+//! A watch replays the history, because reads cannot find deletions. If the key exists, the history
+//! ends with its present version. Otherwise a progress notification marks the end.
+
+use super::{
+    support::{
+        context::Session,
+        error::{CliError, Kind, note},
+        gotext::quote,
+        key,
+        keys::requests,
+        output::{Cell, Decode, Row, event_cell, row},
+    },
+    watch::{self, Watcher},
+};
+use jiff::Timestamp;
+use quorate_proto::mvccpb::{KeyValue, event::EventType};
+use serde_json::Value;
+use std::{ffi::OsString, time::Duration};
+use tokio::time::timeout;
+
+/// Silence after which progress is requested. Old versions of etcd report progress even before they
+/// have sent the history, which they do every 100 ms.
+const SILENCE: Duration = Duration::from_millis(500);
+/// The command fails after this many periods of silence in a row.
+const SILENCES_MAX: u32 = 120;
+
+/// List the versions and deletions of a key, oldest first
+///
+/// The list begins at the last compaction. The store records no times, so a time is shown only for Kubernetes objects: the latest
+/// time of change that the object itself names.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Key, which may have been deleted
+    #[arg(value_name = "KEY")]
+    name: OsString,
+}
+
+impl Args {
+    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+        let key = key::bytes(self.name);
+        let (present, now) = requests::get(client, &key, 0).await?;
+        let end = present.as_ref().map_or(now, |kv| kv.mod_revision);
+        let (mut watcher, mut list) = (Watcher::of_key(client, &key, 1), output.list());
+        let (mut last, mut reached, mut silences) = (KeyValue::default(), 1, 0);
+        while reached < end {
+            let Ok((_, reply)) = timeout(SILENCE, watcher.next()).await else {
+                silences += 1;
+                if silences == SILENCES_MAX {
+                    return Err(CliError::new(Kind::General, "the server has sent no history for a minute"));
+                }
+                if present.is_none() && last.version == 0 {
+                    watcher.ask_progress();
+                }
+                continue;
+            };
+            let mut versions: Vec<KeyValue> = reply.events.iter().filter_map(|event| event.kv.clone()).collect();
+            if reply.compact_revision != 0 {
+                reached = reply.compact_revision;
+                note(format_args!("The history before revision {reached} has been compacted."));
+                versions.extend(requests::get(client, &key, reached).await?.0);
+                watcher = Watcher::of_key(client, &key, reached + 1);
+            } else if reply.canceled {
+                return Err(watch::cancellation(&reply));
+            } else if versions.is_empty() && last.version == 0 {
+                reached = reply.header.unwrap_or_default().revision;
+            }
+            for kv in versions {
+                if kv.mod_revision > last.mod_revision {
+                    list.push(version_row(&kv))?;
+                    (reached, silences) = (reached.max(kv.mod_revision), 0);
+                    last = kv;
+                }
+            }
+        }
+        if last.mod_revision == 0 {
+            return Err(CliError::new(Kind::General, format!("{} has no history", quote(&key))));
+        }
+        list.end()
+    }
+}
+
+/// A deletion has version 0.
+fn version_row(kv: &KeyValue) -> Row<'static> {
+    let (event, value) = match kv.version {
+        0 => (EventType::Delete, Value::Null.into()),
+        _ => (EventType::Put, Cell::Value(kv.value.clone())),
+    };
+    row!["revision" => kv.mod_revision, "event" => event_cell(event), "version" => kv.version, "time" => time(kv), "value" => value]
+}
+
+fn time(kv: &KeyValue) -> Option<String> {
+    let object = Decode::K8s.data(&kv.value);
+    let changes = object["metadata"]["managedFields"].as_array().into_iter().flatten().map(|entry| &entry["time"]);
+    let creation = (kv.version == 1).then(|| &object["metadata"]["creationTimestamp"]);
+    let times = changes.chain(creation).chain([&object["spec"]["renewTime"]]);
+    times.filter_map(|time| time.as_str()?.parse::<Timestamp>().ok()).max().map(|time| format!("{time:.0}"))
+}

@@ -1,0 +1,27 @@
+//! `ls`: lists one level of the tree of keys.
+
+use super::support::{context::Session, error::CliError, key, keys::children::Children};
+use std::ffi::OsString;
+
+/// List the keys and directories below a prefix, with counts
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Directory to list; the final / is optional
+    prefix: Option<OsString>,
+
+    /// Revision to read at, 0 for the newest
+    #[arg(long, value_name = "REVISION", default_value = "0")]
+    rev: i64,
+}
+
+impl Args {
+    pub async fn run(self, session: &Session) -> Result<(), CliError> {
+        let mut children =
+            Children::of_directory(&session.client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
+        let mut list = session.output.list();
+        while let Some(child) = children.next().await? {
+            list.push(child.row())?;
+        }
+        list.end()
+    }
+}

@@ -1,0 +1,178 @@
+//! Chooses an endpoint, connects to it and logs in.
+//!
+//! A write can be sent only once, so it must not go to a member that cannot commit it. With several
+//! endpoints, each new connection is therefore tested with a status request:
+//!
+//! | the member | what happens |
+//! |---|---|
+//! | has a leader | it is used |
+//! | refuses the connection | the next one is tried at once |
+//! | does not answer | the next one is tried too, after [`NEXT_ENDPOINT_AFTER`] |
+//! | has no leader | it is used only if no other one has a leader |
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_proto::etcdserverpb::StatusRequest;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Request, Status, transport::Endpoint};
+
+use super::{Client, Connection, address::address, require_leader, root_cause};
+use crate::cmd::support::rpc_error;
+use quorate_core::security::tls::connect::Connector;
+
+/// How long an endpoint is tried alone.
+const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);
+/// How often a slow request checks whether its member still has a leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A member that does not answer such a check within this time is left.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+const NO_LEADER: &str = "etcdserver: no leader";
+/// etcd's servers close connections that ping more often. gRPC clients in Go have the same minimum.
+const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
+/// Flow-control window of a stream: bytes of one response that may be unread.
+const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
+/// Flow-control window of a connection. While small frames lie unread, h2 adds up what each lacks
+/// to 256 bytes. It closes the connection when the sum reaches half of this window. A watch with
+/// slow output must not get there.
+const CONNECTION_WINDOW_BYTES: u32 = 32 * STREAM_WINDOW_BYTES;
+
+impl Client {
+    /// Returns an open connection after at most one attempt for each endpoint.
+    /// [`Client::last_error`] has the reason for a failure.
+    pub async fn connect_once(&self) -> Option<Connection> {
+        let (at, connection) = self.choose_endpoint().await?;
+        let login_error = self.attempt(at, self.log_in(&connection)).await;
+        let mut state = self.state.lock();
+        let Some(login_error) = login_error else {
+            state.next = at + 1;
+            return None;
+        };
+        (state.next, state.open, state.login_error) = (at, Some(connection.clone()), login_error);
+        Some(connection)
+    }
+
+    /// Waits until the member of a connection is unusable, and returns a new connection.
+    pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
+        self.fail_over(connection.until_unusable().await.message());
+        self.connection_without_deadline().await
+    }
+
+    /// Returns a connector to an endpoint, with this client's TLS settings.
+    pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
+        let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
+        Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
+    }
+
+    async fn choose_endpoint(&self) -> Option<(usize, Connection)> {
+        let (first, count) = (self.state.lock().next, self.endpoints.len());
+        let mut untried = (first..first + count).map(|at| at % count);
+        let mut attempts = FuturesUnordered::new();
+        let mut leaderless = None;
+        loop {
+            if let Some(at) = untried.next() {
+                let record = move |error: &String| drop(self.state.lock().dial_errors.insert(at, error.clone()));
+                let dial = async move { self.dial(&self.endpoints[at]).await.inspect_err(record) };
+                attempts.push(async move { (at, self.attempt(at, dial).await) });
+            }
+            match timeout(NEXT_ENDPOINT_AFTER, attempts.next()).await {
+                Ok(Some((at, Some(Dialed::Usable(connection))))) => return Some((at, connection)),
+                Ok(Some((at, Some(Dialed::Leaderless(connection))))) => leaderless = leaderless.or(Some((at, connection))),
+                Ok(Some((_, None))) | Err(_) => {}
+                Ok(None) => return leaderless,
+            }
+        }
+    }
+
+    /// Runs a step of connecting to an endpoint within the dial timeout, and records its error.
+    async fn attempt<T>(&self, at: usize, step: impl Future<Output = Result<T, String>>) -> Option<T> {
+        let done = match self.global.dial_timeout {
+            Duration::ZERO => step.await,
+            limit => timeout(limit, step).await.unwrap_or_else(|_| Err("no answer in time".to_owned())),
+        };
+        if let Err(error) = &done {
+            let error = format!("{}: {error}", self.endpoints[at]);
+            self.debug(|| error.clone());
+            self.state.lock().last_error = Some(error);
+        }
+        done.ok()
+    }
+
+    async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
+        self.debug(|| format!("dialing {endpoint}"));
+        let connector = self.connector(endpoint)?;
+        let channel = Endpoint::from(connector.uri())
+            .http2_keep_alive_interval(self.global.keepalive_time.max(KEEPALIVE_TIME_MIN))
+            .keep_alive_timeout(self.global.keepalive_timeout)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .connect_with_connector(connector)
+            .await
+            .map_err(|error| root_cause(&error))?;
+        let connection = Connection {
+            channel,
+            login: self.login.clone(),
+            request_bytes_max: self.global.request_bytes_max(),
+            response_bytes_max: self.global.response_bytes_max(),
+        };
+        if self.endpoints.len() == 1 {
+            return Ok(Dialed::Usable(connection));
+        }
+        match connection.check_leader().await {
+            Err(status) if rpc_error::is_transport(&status) => Err(rpc_error::text(&status)),
+            Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
+            Ok(cluster) => self.check_cluster(cluster).map(|()| Dialed::Usable(connection)),
+            // Servers check the leader first. So a refusal for a missing login also proves a leader.
+            _ => Ok(Dialed::Usable(connection)),
+        }
+    }
+
+    /// Refuses an endpoint of another cluster than the first one. etcdctl does not.
+    fn check_cluster(&self, cluster: u64) -> Result<(), String> {
+        if self.global.explains_timeouts
+            && self.has_other_endpoints()
+            && *self.state.lock().cluster.get_or_insert(cluster) != cluster
+        {
+            return Err(format!("it belongs to another cluster, {cluster:x}"));
+        }
+        Ok(())
+    }
+
+    /// Logs in. Returns the server's refusal, if there is one.
+    async fn log_in(&self, connection: &Connection) -> Result<Option<Status>, String> {
+        match self.login.log_in(connection.channel.clone()).await {
+            Err(status) if rpc_error::is_transport(&status) || status.code() == Code::Unavailable => {
+                Err(rpc_error::text(&status))
+            }
+            Ok(Some(cluster)) => self.check_cluster(cluster).map(|()| None),
+            answer => Ok(answer.err()),
+        }
+    }
+}
+
+enum Dialed {
+    Usable(Connection),
+    Leaderless(Connection),
+}
+
+impl Connection {
+    /// Returns when the member is silent or has no leader. One that was just cut off from the
+    /// others needs an election timeout to notice it.
+    async fn until_unusable(&self) -> Status {
+        loop {
+            sleep(LEADER_CHECK_INTERVAL).await;
+            match timeout(SILENCE_MAX, self.check_leader()).await {
+                Ok(Err(status)) if status.message() == NO_LEADER => return status,
+                Err(_) => return Status::unavailable("no answer in time"),
+                Ok(_) => {}
+            }
+        }
+    }
+
+    /// Returns the id of the cluster.
+    async fn check_leader(&self) -> Result<u64, Status> {
+        let mut request = Request::new(StatusRequest {});
+        require_leader(&mut request);
+        self.clone().maintenance().status(request).await.map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
+    }
+}

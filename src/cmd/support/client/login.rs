@@ -1,0 +1,137 @@
+//! The credentials of the client: a token that is attached to every request.
+//!
+//! - A user logs in on each new connection, and again when the server reports the token as invalid.
+//!   The refused request had no effect and is sent again.
+//! - A server without authentication gives no token and needs none.
+//! - A JWT from the command line is sent as it is.
+
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use quorate_proto::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
+use tonic::{
+    Request, Status,
+    metadata::{Ascii, MetadataValue},
+    service::Interceptor,
+    transport::Channel,
+};
+
+use crate::cmd::support::{
+    args::global::Global,
+    error::{CliError, Kind},
+    terminal,
+};
+
+/// Metadata key of the token.
+const TOKEN: &str = "token";
+/// Refusals after which the same request may succeed with a new token. Source: etcd's client.
+const REFRESH: [&str; 3] =
+    ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old", "etcdserver: user name is empty"];
+
+/// Further refusals of that kind if there is no token: the server has taken the user from the client's certificate.
+const REFRESH_WITHOUT_TOKEN: [&str; 2] = ["etcdserver: user name not found", "etcdserver: permission denied"];
+
+/// User name and password.
+#[derive(Clone)]
+pub struct User {
+    name: String,
+    password: String,
+}
+
+impl std::fmt::Debug for User {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("User").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// The token that all requests of a client carry, and the user to get a new one for.
+#[derive(Clone, Debug, Default)]
+pub struct Login {
+    user: Option<User>,
+    token: Arc<RwLock<Option<MetadataValue<Ascii>>>>,
+}
+
+impl Login {
+    /// Credentials from the flags. Asks for the password if only a user is given. A token takes
+    /// precedence over a user. Source: etcd's client.
+    ///
+    /// # Errors
+    /// The password cannot be read, or the token is malformed: exit code 128.
+    pub fn new(global: &Global) -> Result<Self, CliError> {
+        // Without a name or a password there is no login. Source: etcd's client.
+        let user = user(global)?.filter(|user| !user.name.is_empty() && !user.password.is_empty());
+        if global.auth_jwt_token.is_empty() {
+            return Ok(Self { user, token: Arc::default() });
+        }
+        let token = global.auth_jwt_token.parse().map_err(|_| CliError::bad_args("--auth-jwt-token is not a valid token"))?;
+        Ok(Self { user: None, token: Arc::new(RwLock::new(Some(token))) })
+    }
+
+    /// Logs in, if there is a user, and stores the token.
+    /// With a new token, it returns the id of the cluster.
+    ///
+    /// # Errors
+    /// The server refuses the login. Disabled authentication is no error.
+    pub async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
+        let Some(User { name, password }) = self.user.clone() else { return Ok(None) };
+        let request = AuthenticateRequest { name, password };
+        let answer = match AuthClient::new(channel).authenticate(request).await {
+            Ok(answer) => answer.into_inner(),
+            Err(status) if status.message() == "etcdserver: authentication is not enabled" => {
+                *self.token.write() = None;
+                return Ok(None);
+            }
+            Err(status) => return Err(status),
+        };
+        let token = answer.token.parse().map_err(|_| Status::internal("the server's token cannot be sent"))?;
+        *self.token.write() = Some(token);
+        Ok(answer.header.map(|header| header.cluster_id))
+    }
+
+    /// Whether a new token may help after this refusal.
+    pub fn can_refresh_token(&self, status: &Status) -> bool {
+        let text = status.message();
+        let may_help = REFRESH.contains(&text) || (REFRESH_WITHOUT_TOKEN.contains(&text) && self.token.read().is_none());
+        self.user.is_some() && may_help
+    }
+}
+
+fn user(global: &Global) -> Result<Option<User>, CliError> {
+    let (name, password) = match global.user.split_once(':') {
+        _ if global.user.is_empty() => return Ok(None),
+        _ if !global.password.is_empty() => (global.user.as_str(), global.password.clone()),
+        Some((name, password)) => (name, password.to_owned()),
+        None => {
+            let asked = terminal::ask_password("Password: ");
+            let asked =
+                asked.map_err(|error| CliError::new(Kind::BadArgs, format!("failed to ask for the password: {error}")))?;
+            (global.user.as_str(), asked)
+        }
+    };
+    Ok(Some(User { name: name.to_owned(), password }))
+}
+
+impl Interceptor for Login {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if let Some(token) = &*self.token.read() {
+            request.metadata_mut().insert(TOKEN, token.clone());
+        }
+        Ok(request)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn users_log_in_after_authentication_was_enabled() {
+        let user = User { name: "root".to_owned(), password: "secret".to_owned() };
+        let login = Login { user: Some(user), token: Arc::default() };
+        let denied = Status::permission_denied("etcdserver: permission denied");
+        // The name in the client's certificate is that of a user.
+        assert!(login.can_refresh_token(&denied));
+        *login.token.write() = Some("token".parse().unwrap());
+        assert!(!login.can_refresh_token(&denied));
+    }
+}

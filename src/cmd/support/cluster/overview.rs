@@ -1,0 +1,43 @@
+//! The state of all members, for the commands that report on a whole cluster.
+
+use std::collections::BTreeSet;
+
+use super::{status::StatusCollector, view::View};
+use crate::cmd::support::error::{CliError, Kind};
+
+/// Asks all members for their status. It works without a quorum.
+///
+/// # Errors
+/// No endpoint has a member list, or the user may not ask. Members must not seem down then.
+pub async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
+    let status = collector.fetch(false).await?;
+    let view = Box::pin(collector.with_given_endpoints(status)).await?;
+    let is_refusal =
+        |problem: &String| problem.ends_with("user name is empty") || problem.ends_with("etcdserver: permission denied");
+    if let Some(problem) = view.members.iter().filter_map(|member| view.problem(member)).find(is_refusal) {
+        return Err(CliError::new(Kind::General, problem).hint("Give a user with the role root: --user=root"));
+    }
+    if view.members.iter().all(|member| member.id == 0) {
+        return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy").hint("Give the address of a member"));
+    }
+    Ok(view)
+}
+
+/// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
+/// cannot be reached from here.
+pub fn has_quorum(view: &View) -> bool {
+    let mut voters = view.members.iter().filter(|member| !member.is_learner).filter_map(|member| member.status());
+    voters.any(|status| status.read_error.is_none())
+}
+
+/// Returns the active alarms as `(kind, member)`. They come from the members' status, because
+/// listing them needs a quorum.
+pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
+    let errors = view.members.iter().filter_map(|member| member.status()).flat_map(|status| &status.errors);
+    let alarms = errors.filter_map(|error| {
+        let field = |name| error.split_whitespace().find_map(|word| word.strip_prefix(name));
+        let id: u64 = field("memberID:").and_then(|id| id.parse().ok()).unwrap_or(0);
+        Some((field("alarm:")?.to_owned(), view.get(id).map_or_else(|| format!("{id:x}"), |member| member.title())))
+    });
+    alarms.collect()
+}

@@ -1,0 +1,284 @@
+//! A snapshot of the cluster's status, and the votes in it. Pure: [`super::status`] fills
+//! it.
+//!
+//! The assessment is cautious. A voter counts as healthy only if it answered, follows the leader
+//! that most voters name, and served a read through the quorum. A voter that cannot be reached from
+//! here may be healthy all the same. Then a safe change is refused, but an unsafe one is never
+//! allowed.
+
+use std::{collections::BTreeMap, fmt};
+
+/// The members and their status.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct View {
+    pub members: Vec<MemberView>,
+}
+
+/// A member of the list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberView {
+    pub id: u64,
+    /// Empty until the first start, when the member publishes its name.
+    pub name: String,
+    /// In ascending order.
+    pub peer_urls: Vec<String>,
+    pub is_learner: bool,
+    pub answer: Answer,
+    /// Number of checks in a row, this one included, that found the member unhealthy.
+    pub failed_checks: u32,
+}
+
+/// The result of asking a member for its status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// There is no status, for this reason.
+    Unreachable(String),
+    Status(MemberStatus),
+}
+
+/// The status that a member reports.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MemberStatus {
+    /// The client URL that answered.
+    pub endpoint: String,
+    /// Id of the leader that it follows, 0 for none.
+    pub leader: u64,
+    pub term: u64,
+    /// Index of the last entry that it knows to be committed.
+    pub committed: u64,
+    /// Index of the last entry that it has applied.
+    pub applied: u64,
+    pub version: String,
+    /// Size of its database file, in bytes.
+    pub db_size: i64,
+    /// Bytes in use of the database file.
+    pub db_size_in_use: i64,
+    /// Limit of the database's size; 0 if the server does not report it.
+    pub quota: i64,
+    pub revision: i64,
+    /// Active alarms and other errors, in the server's words.
+    pub errors: Vec<String>,
+    /// Why it cannot serve linearizable reads.
+    pub read_error: Option<String>,
+}
+
+/// The number of voters, and how many of them are healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tally {
+    pub voters: usize,
+    pub healthy: usize,
+}
+
+impl Tally {
+    /// The number of voters that must agree.
+    pub fn quorum(self) -> usize {
+        self.voters / 2 + 1
+    }
+
+    /// Whether the healthy voters are a quorum.
+    pub fn has_quorum(self) -> bool {
+        self.healthy >= self.quorum()
+    }
+}
+
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "voters {}, quorum {}, healthy {}", self.voters, self.quorum(), self.healthy)
+    }
+}
+
+/// The result of looking up a member by an argument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Found {
+    One(u64),
+    Missing,
+    /// Several members have this name.
+    Several,
+}
+
+impl MemberView {
+    /// Whether the member has been started at least once.
+    pub fn is_started(&self) -> bool {
+        !self.name.is_empty()
+    }
+
+    /// Its status, if it answered.
+    pub fn status(&self) -> Option<&MemberStatus> {
+        match &self.answer {
+            Answer::Status(status) => Some(status),
+            Answer::Unreachable(_) => None,
+        }
+    }
+
+    /// Name and id for messages.
+    pub fn title(&self) -> String {
+        if self.is_started() { format!("{} ({:x})", self.name, self.id) } else { format!("{:x}", self.id) }
+    }
+}
+
+impl View {
+    /// The member of that id.
+    pub fn get(&self, id: u64) -> Option<&MemberView> {
+        self.members.iter().find(|member| member.id == id)
+    }
+
+    /// The members that vote.
+    pub fn voters(&self) -> impl Iterator<Item = &MemberView> {
+        self.members.iter().filter(|member| !member.is_learner)
+    }
+
+    /// The voter that most of the answering voters follow.
+    pub fn leader(&self) -> Option<u64> {
+        let mut votes = BTreeMap::<u64, (usize, u64)>::new();
+        for status in self.voters().filter_map(MemberView::status) {
+            let (count, term) = votes.entry(status.leader).or_default();
+            *count += 1;
+            *term = status.term.max(*term);
+        }
+        let named = votes.into_iter().filter(|(id, _)| self.voters().any(|voter| voter.id == *id));
+        named.max_by_key(|(_, votes)| *votes).map(|(id, _)| id)
+    }
+
+    /// Whether a member is healthy.
+    pub fn is_healthy(&self, member: &MemberView) -> bool {
+        self.problem(member).is_none()
+    }
+
+    /// Why a member is not healthy.
+    pub fn problem(&self, member: &MemberView) -> Option<String> {
+        match &member.answer {
+            Answer::Unreachable(reason) => Some(reason.clone()),
+            Answer::Status(MemberStatus { read_error: Some(read_error), .. }) => Some(read_error.clone()),
+            Answer::Status(status) if status.leader == 0 => Some("sees no leader".to_owned()),
+            Answer::Status(status) if Some(status.leader) != self.leader() => {
+                Some(format!("follows {:x}, which the others do not", status.leader))
+            }
+            Answer::Status(_) => None,
+        }
+    }
+
+    /// The votes of the present members.
+    pub fn tally(&self) -> Tally {
+        Tally { voters: self.voters().count(), healthy: self.voters().filter(|voter| self.is_healthy(voter)).count() }
+    }
+
+    /// The votes after the removal of `member`.
+    pub fn tally_without(&self, member: &MemberView) -> Tally {
+        let Tally { voters, healthy } = self.tally();
+        if member.is_learner {
+            return Tally { voters, healthy };
+        }
+        Tally { voters: voters - 1, healthy: healthy - usize::from(self.is_healthy(member)) }
+    }
+
+    /// The votes after the promotion of the learner `member`.
+    pub fn tally_with(&self, member: &MemberView) -> Tally {
+        let Tally { voters, healthy } = self.tally();
+        Tally { voters: voters + 1, healthy: healthy + usize::from(self.is_healthy(member)) }
+    }
+
+    /// The votes after adding a voter that has not been started.
+    pub fn tally_with_unstarted(&self) -> Tally {
+        let Tally { voters, healthy } = self.tally();
+        Tally { voters: voters + 1, healthy }
+    }
+
+    /// Index of the last committed entry: as the leader reports it, or else the highest that any
+    /// member reports.
+    pub fn committed(&self) -> Option<u64> {
+        let leader = self.leader().and_then(|id| self.get(id)?.status());
+        leader
+            .map(|status| status.committed)
+            .or_else(|| self.members.iter().filter_map(MemberView::status).map(|f| f.committed).max())
+    }
+
+    /// Number of committed entries that a member has yet to apply, if it answered.
+    pub fn lag(&self, member: &MemberView) -> Option<u64> {
+        Some(self.committed()?.saturating_sub(member.status()?.applied))
+    }
+
+    /// Finds a member by its id in hexadecimal, or else by its name.
+    pub fn find(&self, text: &str) -> Found {
+        if let Ok(id) = u64::from_str_radix(text, 16)
+            && self.get(id).is_some()
+        {
+            return Found::One(id);
+        }
+        let mut named = self.members.iter().filter(|member| member.is_started() && member.name == text);
+        match (named.next(), named.next()) {
+            (Some(member), None) => Found::One(member.id),
+            (Some(_), Some(_)) => Found::Several,
+            (None, _) => Found::Missing,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn voter(id: u64, answer: Answer) -> MemberView {
+        MemberView {
+            id,
+            name: format!("m{id}"),
+            peer_urls: vec![format!("http://h{id}:1")],
+            is_learner: false,
+            answer,
+            failed_checks: 0,
+        }
+    }
+
+    fn follows(leader: u64, term: u64) -> Answer {
+        Answer::Status(MemberStatus { leader, term, committed: 9, applied: 7, ..MemberStatus::default() })
+    }
+
+    #[test]
+    fn leader_is_followed_by_most_voters() {
+        let lone = View { members: vec![voter(1, follows(1, 2)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
+        assert_eq!(lone.leader(), Some(3));
+        assert_eq!(lone.tally(), Tally { voters: 3, healthy: 2 });
+        assert_eq!(lone.problem(&lone.members[0]).unwrap(), "follows 1, which the others do not");
+        let candidate = View { members: vec![voter(1, follows(0, 50)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
+        assert_eq!(candidate.leader(), Some(3));
+        assert_eq!(View { members: vec![voter(1, follows(0, 2))] }.leader(), None);
+        // A leader that is no member any more does not count.
+        assert_eq!(View { members: vec![voter(1, follows(7, 2))] }.leader(), None);
+    }
+
+    #[test]
+    fn member_with_read_error_or_no_answer_is_unhealthy() {
+        let slow =
+            Answer::Status(MemberStatus { leader: 3, read_error: Some("read timed out".to_owned()), ..MemberStatus::default() });
+        let view =
+            View { members: vec![voter(1, Answer::Unreachable("refused".to_owned())), voter(2, slow), voter(3, follows(3, 5))] };
+        assert_eq!(view.tally(), Tally { voters: 3, healthy: 1 });
+        assert!(!view.tally().has_quorum());
+        assert_eq!(view.tally_without(&view.members[0]), Tally { voters: 2, healthy: 1 });
+        assert_eq!(view.tally_without(&view.members[2]), Tally { voters: 2, healthy: 0 });
+    }
+
+    #[test]
+    fn lag_is_relative_to_committed_index_of_leader() {
+        let view = View { members: vec![voter(1, follows(1, 2)), voter(2, Answer::Unreachable(String::new()))] };
+        assert_eq!(view.lag(&view.members[0]), Some(2));
+        assert_eq!(view.lag(&view.members[1]), None);
+    }
+
+    #[test]
+    fn members_are_found_by_id_and_by_name() {
+        let mut view = View { members: vec![voter(0xab, follows(1, 1)), voter(2, follows(1, 1))] };
+        assert_eq!(view.find("AB"), Found::One(0xab));
+        assert_eq!(view.find("m2"), Found::One(2));
+        assert_eq!(view.find("m3"), Found::Missing);
+        assert_eq!(view.find(""), Found::Missing);
+        view.members[0].name = "m2".to_owned();
+        assert_eq!(view.find("m2"), Found::Several);
+    }
+
+    #[test]
+    fn a_quorum_is_more_than_half() {
+        for (voters, quorum) in [(0, 1), (1, 1), (2, 2), (3, 2), (4, 3), (5, 3)] {
+            assert_eq!(Tally { voters, healthy: 0 }.quorum(), quorum);
+        }
+    }
+}

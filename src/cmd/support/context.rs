@@ -1,0 +1,69 @@
+//! What a client command gets besides its own arguments, and the client and output made from it.
+
+use super::{
+    args::{command_line::Line, global::Global},
+    client::Client,
+    error::CliError,
+    output::{FirstRow, Format, Output, RowOptions},
+};
+use crate::cmd::Personality;
+use std::io::{self, IsTerminal};
+
+/// The command line of a client command.
+#[derive(Clone, Debug)]
+pub struct Context {
+    pub personality: Personality,
+    pub global: Global,
+    pub line: Line,
+    pub shell: Option<ShellLink>,
+}
+
+/// What a command shares with the shell that runs it.
+#[derive(Clone, Debug)]
+pub struct ShellLink {
+    pub client: Option<Client>,
+    pub first_row: FirstRow,
+}
+
+/// A client and an output, made from the global flags.
+pub struct Session {
+    pub client: Client,
+    pub output: Output,
+}
+
+impl Context {
+    /// Adapts the flags to the program. etcdctl waits for servers, and prints no rows.
+    pub fn new(personality: Personality, global: Global, line: Line) -> Self {
+        let global = match personality {
+            Personality::Quorate => Global { fails_fast: !line.has("command-timeout"), explains_timeouts: true, ..global },
+            _ => Global { output: None, decode: None, ..global },
+        };
+        Self { personality, global, line, shell: None }
+    }
+
+    /// Checks the global flags and creates the client and the output. Does not connect yet.
+    ///
+    /// # Errors
+    /// An unknown output format or a feature that is not built (exit code 4), a malformed endpoint
+    /// (1), an empty certificate flag (128).
+    pub fn session(&self) -> Result<Session, CliError> {
+        let shared = self.shell.as_ref().and_then(|shell| shell.client.clone());
+        Ok(Session { output: self.output()?, client: shared.map_or_else(|| Client::new(&self.global), Ok)? })
+    }
+
+    /// Only the output, for commands that create one client for each endpoint.
+    ///
+    /// # Errors
+    /// As [`Context::session`].
+    pub fn output(&self) -> Result<Output, CliError> {
+        self.global.refuse_empty_files(&self.line)?;
+        let (format, layout, decode) = (self.global.format()?, self.global.output, self.global.decode);
+        if decode.is_some() && layout.is_none() && format != Format::Simple {
+            return Err(CliError::bad_args("--decode does not apply to the formats of --write-out; use --output"));
+        }
+        let has_format = layout.is_some() || self.line.has("write-out");
+        let is_for_person = self.personality == Personality::Quorate && !has_format && io::stdout().is_terminal();
+        let first_row = self.shell.as_ref().map(|shell| shell.first_row.clone());
+        Ok(Output::new(format, self.global.hex).with(RowOptions { layout, decode, is_for_person, first_row }))
+    }
+}

@@ -1,0 +1,128 @@
+//! Reads a range of any size in pages, all at one revision.
+
+use crate::cmd::support::{
+    client::{Client, Retry},
+    error::{CliError, Kind},
+};
+use bytes::Bytes;
+use prost::Message;
+use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+use std::collections::VecDeque;
+
+const FIRST_PAGE_KEYS: i64 = 128;
+/// Servers count the rest of the range for each page, so large pages are much faster.
+const PAGE_KEYS_MAX: i64 = 20_000;
+/// The intended size of a page.
+const PAGE_BYTES: usize = 4 << 20;
+/// A larger page is rejected and requested again with fewer keys.
+const PAGE_BYTES_MAX: usize = 64 << 20;
+
+/// A position in a range.
+pub struct Scan<'c> {
+    client: &'c Client,
+    /// The request for the next page.
+    request: RangeRequest,
+    /// Keys that may still be requested; 0 at the end of the range.
+    remaining: i64,
+    buffer: VecDeque<KeyValue>,
+    /// The number of keys in the range.
+    pub count: u64,
+    pub cluster_id: u64,
+}
+
+impl<'c> Scan<'c> {
+    /// Reads the first page. The request must not have a sort order.
+    pub async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
+        let remaining = if request.limit > 0 { request.limit } else { i64::MAX };
+        let request = RangeRequest { limit: FIRST_PAGE_KEYS, ..request };
+        let mut scan = Self { client, request, remaining, buffer: VecDeque::new(), count: 0, cluster_id: 0 };
+        scan.peek().await?;
+        Ok(scan)
+    }
+
+    /// The revision of all pages.
+    pub fn revision(&self) -> i64 {
+        self.request.revision
+    }
+
+    /// Returns the next key without passing it.
+    pub async fn peek(&mut self) -> Result<Option<&KeyValue>, CliError> {
+        while self.needs_request() {
+            Box::pin(self.fetch()).await?;
+        }
+        Ok(self.buffer.front())
+    }
+
+    /// Returns the next key.
+    pub async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
+        self.peek().await?;
+        Ok(self.buffer.pop_front())
+    }
+
+    /// Returns the next keys, at least one.
+    pub async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, CliError> {
+        let has_keys = self.peek().await?.is_some();
+        Ok(has_keys.then(|| self.buffer.drain(..).collect()))
+    }
+
+    /// Passes the keys before `end`. Returns their number, if it is known without a request.
+    pub fn skip_to(&mut self, end: Bytes) -> Option<usize> {
+        let count = self.buffer.partition_point(|kv| kv.key < end);
+        self.buffer.drain(..count);
+        if self.needs_request() {
+            (self.request.key, self.request.limit) = (end, FIRST_PAGE_KEYS);
+            return None;
+        }
+        Some(count)
+    }
+
+    fn needs_request(&self) -> bool {
+        self.buffer.is_empty() && self.remaining > 0
+    }
+
+    async fn fetch(&mut self) -> Result<(), CliError> {
+        let limit = self.request.limit.min(self.remaining);
+        let rpc = self.client.call(Retry::Idempotent, RangeRequest { limit, ..self.request.clone() }, async |to, request| {
+            let mut kv = if request.get_ref().limit > 1 { to.kv().max_decoding_message_size(PAGE_BYTES_MAX) } else { to.kv() };
+            kv.range(request).await
+        });
+        let reply = match rpc.await {
+            Err(error)
+                if limit > 1 && (error.code() == tonic::Code::ResourceExhausted || error.to_string().contains("too large")) =>
+            {
+                self.request.limit = (limit / 16).max(1);
+                return Ok(());
+            }
+            Err(error) if self.count > 0 && error.to_string().ends_with("has been compacted") => {
+                return Err(CliError::from(error).hint(
+                    "A compaction has overtaken this command. Run it again, and let it write to a file, not to a slow reader.",
+                ));
+            }
+            reply => reply?,
+        };
+        let header = reply.header.unwrap_or_default();
+        if self.cluster_id != 0 && self.cluster_id != header.cluster_id {
+            return Err(CliError::new(Kind::General, "another cluster has answered").hint("Check --endpoints."));
+        }
+        if self.request.revision <= 0 {
+            self.request.revision = header.revision;
+        }
+        (self.count, self.cluster_id) = (self.count.max(reply.count as u64), header.cluster_id);
+        match reply.kvs.last().filter(|_| reply.more) {
+            Some(last) => {
+                let fitting = (PAGE_BYTES * reply.kvs.len() / reply.encoded_len()) as i64;
+                self.request.limit = fitting.clamp(1, PAGE_KEYS_MAX.min(limit * 8));
+                self.request.key = after(&last.key);
+                self.remaining -= reply.kvs.len() as i64;
+            }
+            None => self.remaining = 0,
+        }
+        self.buffer = reply.kvs.into();
+        Ok(())
+    }
+}
+
+/// The smallest key that is greater than `key`.
+pub fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}

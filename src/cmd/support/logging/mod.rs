@@ -1,0 +1,286 @@
+//! The server's log: one line for each event, as JSON or as text, to any number of outputs.
+//!
+//! Events come from `tracing` macros. An event that is filtered out costs one load at its call
+//! site. A line is built in a buffer of its thread and written immediately, so that a crash loses
+//! none. An output that fails or blocks loses lines and counts them, but never stops the
+//! server. Other crates are logged from level error upwards.
+
+mod bridge;
+mod line;
+mod queue;
+mod sink;
+
+use std::{cell::RefCell, path::PathBuf, sync::Arc};
+
+use jiff::tz::TimeZone;
+use parking_lot::RwLock;
+use tracing::{Event, Metadata, Subscriber, level_filters::LevelFilter, subscriber::Interest};
+use tracing_subscriber::{
+    Registry,
+    layer::{Context, Layer, SubscriberExt},
+};
+
+use line::{Line, Stamp};
+use queue::Queue;
+use quorate_core::config::LogLevel as Level;
+use sink::Sink;
+
+/// Target of events that end the server. They have the level `fatal` and are logged at every
+/// `--log-level`.
+pub const FATAL: &str = "fatal";
+
+/// Our own events, and those of the consensus library, which report elections. Other crates are
+/// logged from level error upwards.
+const OWN_TARGETS: [&str; 2] = [env!("CARGO_CRATE_NAME"), "raft"];
+
+/// Format of a line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Format {
+    /// One JSON object.
+    #[default]
+    Json,
+    /// Columns separated by tabs, with the fields as an object at the end.
+    Console,
+    /// For people: time of day, level, message, and fields as `name=value`.
+    Terminal { colour: bool },
+}
+
+/// An output of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Output {
+    Stderr,
+    Stdout,
+    File(PathBuf),
+}
+
+/// When a log file is rotated, and how many old files are kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rotation {
+    pub file_bytes_max: u64,
+    /// 0 means no limit.
+    pub age_days_max: u64,
+    /// 0 means no limit.
+    pub backups_max: usize,
+    /// Name rotated files by local time instead of UTC.
+    pub local_time: bool,
+}
+
+/// The configuration of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogConfig {
+    pub level: Level,
+    pub format: Format,
+    /// If empty, nothing is logged.
+    pub outputs: Vec<Output>,
+    /// Applies to the one file in `outputs`.
+    pub rotation: Option<Rotation>,
+}
+
+impl Default for LogConfig {
+    fn default() -> Self {
+        Self { level: Level::Info, format: Format::Json, outputs: vec![Output::Stderr], rotation: None }
+    }
+}
+
+/// Installs the logger for the whole process. Can be called once. Returns a function that changes its
+/// level.
+///
+/// # Errors
+/// A file can't be opened.
+pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
+    let layer = LogLayer::new(config)?;
+    let level = Arc::clone(&layer.level);
+    tracing::subscriber::set_global_default(Registry::default().with(layer))?;
+    bridge::install();
+    Ok(move |new| {
+        *level.write() = new;
+        tracing::callsite::rebuild_interest_cache();
+    })
+}
+
+/// Writes events as lines.
+struct LogLayer {
+    level: Arc<RwLock<Level>>,
+    format: Format,
+    queue: Queue,
+    zone: TimeZone,
+}
+
+impl LogLayer {
+    fn new(config: &LogConfig) -> anyhow::Result<Self> {
+        let mut sink = Sink::open(&config.outputs, config.rotation.as_ref())?;
+        let queue = Queue::start(move |line, lines_lost| sink.write(line, lines_lost))?;
+        Ok(Self { level: Arc::new(RwLock::new(config.level)), format: config.format, queue, zone: TimeZone::system() })
+    }
+
+    fn shows(&self, metadata: &Metadata<'_>) -> bool {
+        if !metadata.is_event() {
+            return false;
+        }
+        let target = metadata.target();
+        if target == FATAL {
+            return true;
+        }
+        let is_below = |own: &str| target.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"));
+        // Most warnings of libraries are about data from a connection, one for each frame. So a
+        // client could fill the disk with them.
+        let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
+        *metadata.level() <= self.filter()
+            && *self.level.read() != Level::Fatal
+            && (is_own || *metadata.level() <= tracing::Level::ERROR)
+    }
+
+    fn filter(&self) -> LevelFilter {
+        match *self.level.read() {
+            Level::Debug => LevelFilter::DEBUG,
+            Level::Info => LevelFilter::INFO,
+            Level::Warn => LevelFilter::WARN,
+            Level::Error | Level::Fatal => LevelFilter::ERROR,
+        }
+    }
+}
+
+thread_local! {
+    static LINE: RefCell<Line> = RefCell::default();
+}
+
+impl<S: Subscriber> Layer<S> for LogLayer {
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        if self.shows(metadata) { Interest::always() } else { Interest::never() }
+    }
+
+    fn enabled(&self, metadata: &Metadata<'_>, _: Context<'_, S>) -> bool {
+        self.shows(metadata)
+    }
+
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        Some(self.filter())
+    }
+
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let stamp = Stamp::now(&self.zone);
+        let write = |line: &mut Line| {
+            line.fill(self.format, &stamp, event);
+            self.queue.write(line.bytes(), event.metadata().target() == FATAL);
+        };
+        LINE.with(|shared| match shared.try_borrow_mut() {
+            Ok(mut line) => write(&mut line),
+            // A value logs another event while it is formatted.
+            Err(_) => write(&mut Line::default()),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use serde_json::Value;
+
+    use super::*;
+
+    /// The text that `emit` writes to a log file with this level and format.
+    pub fn logged(level: Level, format: Format, emit: impl FnOnce()) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let config = LogConfig { level, format, outputs: vec![Output::File(path.clone())], rotation: None };
+        let subscriber = Registry::default().with(LogLayer::new(&config).unwrap());
+        tracing::subscriber::with_default(subscriber, emit);
+        fs::read_to_string(path).unwrap()
+    }
+
+    #[test]
+    fn json_fields_are_in_order() {
+        let line = logged(Level::Info, Format::Json, || {
+            tracing::info!("local-member-id" = "8e9e05c52164694d", term = 7_u64, ok = true, ratio = 0.5, error = %"a \"b\"\n", "elected leader");
+        });
+        assert!(line.ends_with("}\n") && line.lines().count() == 1);
+        let order: Vec<usize> = ["{\"level\":", ",\"ts\":", ",\"caller\":", ",\"msg\":", ",\"local-member-id\":"]
+            .map(|key| line.find(key).unwrap())
+            .into();
+        assert!(order.is_sorted());
+        let object: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!(object["level"], "info");
+        assert_eq!(object["msg"], "elected leader");
+        assert_eq!(object["local-member-id"], "8e9e05c52164694d");
+        assert_eq!(object["term"], 7);
+        assert_eq!(object["ok"], true);
+        assert_eq!(object["ratio"], 0.5);
+        assert_eq!(object["error"], "a \"b\"\n");
+        let caller = object["caller"].as_str().unwrap();
+        assert!(caller.starts_with("logging/mod.rs:"), "{caller}");
+    }
+
+    #[test]
+    fn console_line_is_tab_separated() {
+        let text = logged(Level::Info, Format::Console, || {
+            tracing::warn!(count = 2, name = "a", "one");
+            tracing::info!("two");
+        });
+        let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split('\t').collect()).collect();
+        assert_eq!(lines[0][1], "warn");
+        assert_eq!(lines[0][3..], ["one", "{\"count\": 2, \"name\": \"a\"}"]);
+        assert_eq!(lines[1][1], "info");
+        assert_eq!(lines[1][3..], ["two"]);
+    }
+
+    #[test]
+    fn lines_below_the_level_are_left_out() {
+        let emit = || {
+            tracing::debug!("d");
+            tracing::info!("i");
+            tracing::warn!("w");
+            tracing::error!("e");
+            tracing::error!(target: FATAL, "f");
+        };
+        let messages = |level| {
+            let text = logged(level, Format::Console, emit);
+            text.lines().map(|line| line.split('\t').nth(3).unwrap().to_owned()).collect::<String>()
+        };
+        assert_eq!(messages(Level::Debug), "diwef");
+        assert_eq!(messages(Level::Info), "iwef");
+        assert_eq!(messages(Level::Warn), "wef");
+        assert_eq!(messages(Level::Error), "ef");
+        assert_eq!(messages(Level::Fatal), "f");
+    }
+
+    #[test]
+    fn other_crates_are_logged_from_error_upwards() {
+        let text = logged(Level::Debug, Format::Console, || {
+            tracing::debug!(target: "h2::proto", "frame");
+            tracing::info!(target: "quoratecousin", "chat");
+            tracing::warn!(target: "h2::proto::ping_pong", "recv PING ack that we never sent");
+            tracing::error!(target: "hyper", "trouble");
+            tracing::info!(target: "raft", "became leader");
+        });
+        assert_eq!(text.lines().count(), 2);
+        assert!(text.contains("trouble") && text.contains("became leader"));
+    }
+
+    #[test]
+    fn fatal_events_have_level_fatal() {
+        let line = logged(Level::Error, Format::Json, || tracing::error!(target: FATAL, "the end"));
+        assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["level"], "fatal");
+    }
+
+    #[test]
+    fn value_may_log_while_it_is_formatted() {
+        struct Chatty;
+        impl std::fmt::Display for Chatty {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                tracing::info!("inner");
+                f.write_str("outer")
+            }
+        }
+        let text = logged(Level::Info, Format::Json, || tracing::info!(value = %Chatty, "with a value"));
+        assert!(text.contains("with a value") || text.contains("inner"), "{text}");
+        assert!(text.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()));
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_opened_is_named() {
+        let config = LogConfig { outputs: vec![Output::File("/nonexistent/log".into())], ..LogConfig::default() };
+        let error = LogLayer::new(&config).err().unwrap();
+        assert!(error.to_string().starts_with("can't open the log file /nonexistent/log: "), "{error}");
+    }
+}

@@ -1,0 +1,92 @@
+//! `--decode`: how the bytes of keys and values are shown.
+
+use super::{kubernetes, yaml};
+use crate::cmd::support::gotext::quote;
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+
+/// A way to show bytes. Values that are not of the requested kind are shown as text or bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Decode {
+    #[default]
+    Auto,
+    Utf8,
+    Hex,
+    Base64,
+    Json,
+    K8s,
+}
+
+impl Decode {
+    /// Keys are not parsed as documents.
+    pub fn for_keys(self) -> Self {
+        if matches!(self, Self::Json | Self::K8s) { Self::Auto } else { self }
+    }
+
+    /// Decodes bytes for JSON and YAML.
+    pub fn data(self, bytes: &[u8]) -> Value {
+        self.decoded(bytes).unwrap_or_else(|| lossless(bytes))
+    }
+
+    /// Decodes bytes for people.
+    pub fn display(self, bytes: &[u8]) -> String {
+        let text = match self.decoded(bytes) {
+            None => return printable(bytes),
+            Some(value) if self == Self::Json => format!("{value:#}"),
+            Some(Value::String(text)) => text,
+            Some(value) => yaml::to_string(&value).trim_end().to_owned(),
+        };
+        printable(text.as_bytes())
+    }
+
+    fn decoded(self, bytes: &[u8]) -> Option<Value> {
+        match self {
+            Self::Auto => kubernetes::decode(bytes),
+            Self::Utf8 => Some(String::from_utf8_lossy(bytes).into()),
+            Self::Hex => Some(bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}")).into()),
+            Self::Base64 => Some(BASE64_STANDARD.encode(bytes).into()),
+            Self::Json => serde_json::from_slice::<Value>(bytes)
+                .ok()
+                .filter(|value| outline(value.to_string().as_bytes()) == outline(bytes)),
+            // Kubernetes stores custom resources as JSON.
+            Self::K8s => kubernetes::decode(bytes).or_else(|| Self::Json.decoded(bytes).filter(Value::is_object)),
+        }
+    }
+}
+
+/// Returns what parsing JSON may change: the number of fields, and numbers too long for a float.
+fn outline(json: &[u8]) -> (usize, Vec<String>) {
+    let (mut bytes, mut in_string, mut syntax) = (json.iter(), false, String::new());
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'"' => in_string = !in_string,
+            b'\\' => _ = bytes.next(),
+            _ if !in_string => syntax.push(byte.into()),
+            _ => {}
+        }
+    }
+    let numbers = syntax.split(|c: char| !c.is_ascii_digit() && c != '.');
+    let mut long: Vec<_> = numbers.filter(|number| number.len() > f64::DIGITS as usize).map(str::to_owned).collect();
+    long.sort();
+    (syntax.matches(':').count(), long)
+}
+
+/// Returns UTF-8 as a string, and other bytes as `{"base64": "…"}`.
+pub fn lossless(bytes: &[u8]) -> Value {
+    str::from_utf8(bytes).map_or_else(|_| json!({"base64": BASE64_STANDARD.encode(bytes)}), Value::from)
+}
+
+/// Reverses [`lossless`].
+pub fn from_lossless(value: &Value) -> Option<Vec<u8>> {
+    match value {
+        Value::String(text) => Some(text.clone().into_bytes()),
+        Value::Object(fields) if fields.len() == 1 => BASE64_STANDARD.decode(fields.get("base64")?.as_str()?).ok(),
+        _ => None,
+    }
+}
+
+/// Returns text unchanged. Binary data and text with control characters is quoted and escaped.
+pub fn printable(bytes: &[u8]) -> String {
+    let is_safe = |text: &&str| text.chars().all(|c| !c.is_control() || c == '\n' || c == '\t');
+    str::from_utf8(bytes).ok().filter(is_safe).map_or_else(|| quote(bytes), str::to_owned)
+}

@@ -1,0 +1,30 @@
+//! The process of a proxy: its log, its runtime and its exit code.
+
+use std::process::ExitCode;
+
+use futures_util::future::LocalBoxFuture;
+
+use crate::cmd::support::{
+    coordination::Signals,
+    error::{CliError, Kind},
+    logging::{self, LogConfig},
+};
+use quorate_core::{config::LogLevel, startup::open_files};
+
+/// Runs a proxy until it fails or a signal arrives.
+pub fn run(level: LogLevel, proxy: LocalBoxFuture<'_, anyhow::Result<()>>) -> Result<ExitCode, CliError> {
+    let failed = |error| CliError::caused(Kind::General, error);
+    let _set_level = logging::install(&LogConfig { level, ..LogConfig::default() }).map_err(failed)?;
+    open_files::raise_limit();
+    let runtime = tokio::runtime::Runtime::new()?;
+    let ended = runtime.block_on(async {
+        let mut signals = Signals::listen()?;
+        tokio::select! {
+            ended = proxy => ended.map_err(failed),
+            () = signals.wait() => Ok(()),
+        }
+    });
+    // A DNS lookup may still be waiting.
+    runtime.shutdown_background();
+    ended.map(|()| ExitCode::SUCCESS)
+}

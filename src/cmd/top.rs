@@ -1,0 +1,96 @@
+//! `top`: shows the busiest prefixes and clients of each second.
+
+use super::{
+    endpoint::endpoints,
+    support::{
+        client::{Client, Retry},
+        context::Context,
+        error::{CliError, note},
+        output::{Cell, Row, clear_screen, row},
+        own_calls::own_call_error,
+    },
+};
+use console::Term;
+use futures_util::future::join_all;
+use quorate_proto::storage::{ActivityRequest, Traffic};
+use std::{cmp::Reverse, collections::BTreeMap};
+
+/// Show the busiest prefixes and clients, with their operations and bytes per second
+///
+/// Each member counts its own clients. A transaction counts as if its compares hold.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// Ask all members of the cluster
+    #[arg(long)]
+    cluster: bool,
+    /// Levels of paths in a prefix
+    #[arg(long, value_name = "LEVELS", default_value = "2")]
+    depth: u32,
+    /// Prefixes and clients to show
+    #[arg(long, value_name = "COUNT", default_value = "10")]
+    limit: usize,
+    /// End after this number of updates
+    #[arg(long, value_name = "COUNT")]
+    count: Option<u64>,
+}
+
+impl Args {
+    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+        let endpoints = endpoints(context, self.cluster).await?;
+        let clients =
+            endpoints.iter().map(|endpoint| Client::for_endpoint(&context.global, endpoint)).collect::<Result<Vec<_>, _>>()?;
+        let request = ActivityRequest { millis: 1000, depth: self.depth };
+        for _ in 0..self.count.unwrap_or(u64::MAX) {
+            let output = context.output()?;
+            let calls = clients.iter().map(|client| {
+                client.call(Retry::Idempotent, request, async |connection, request| connection.storage().activity(request).await)
+            });
+            let (mut replies, mut errors) = (Vec::new(), Vec::new());
+            for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
+                match reply {
+                    Ok(reply) => replies.push(reply),
+                    Err(error) if errors.len() + 1 == endpoints.len() => return Err(own_call_error(error)),
+                    Err(error) => errors.push(format!("{endpoint} is not counted: {error}")),
+                }
+            }
+            let mut rows = self.busiest("prefix", replies.iter().flat_map(|reply| &reply.paths));
+            rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
+            if Term::stdout().is_term() && !output.has_layout() {
+                clear_screen()?;
+                // Two lines of titles, and one for the cursor.
+                rows.truncate(usize::from(Term::stdout().size().0).saturating_sub(3 + errors.len()).max(1));
+                note(format_args!(
+                    "{} in the last second. Ctrl-C ends.",
+                    if rows.is_empty() { "No requests" } else { "Requests" }
+                ));
+            }
+            output.rows(&rows)?;
+            errors.iter().for_each(|error| note(format_args!("{error}")));
+        }
+        Ok(())
+    }
+
+    fn busiest<'a>(&self, kind: &str, of_members: impl Iterator<Item = &'a Traffic>) -> Vec<Row<'static>> {
+        let mut sums = BTreeMap::<_, Traffic>::new();
+        for traffic in of_members {
+            let sum = sums.entry(&traffic.name).or_default();
+            sum.reads += traffic.reads;
+            sum.writes += traffic.writes;
+            sum.read_bytes += traffic.read_bytes;
+            sum.written_bytes += traffic.written_bytes;
+        }
+        let mut sums: Vec<_> = sums.into_iter().collect();
+        sums.sort_by_key(|(_, sum)| Reverse(sum.reads + sum.writes));
+        let rows = sums.into_iter().take(self.limit).map(|(name, sum)| {
+            row![
+                "kind" => kind,
+                "name" => Cell::Key(if name.is_empty() { "(no prefix)".into() } else { name.clone() }),
+                "reads" => sum.reads,
+                "writes" => sum.writes,
+                "read_bytes" => Cell::Size(sum.read_bytes.cast_signed()),
+                "written_bytes" => Cell::Size(sum.written_bytes.cast_signed()),
+            ]
+        });
+        rows.collect()
+    }
+}

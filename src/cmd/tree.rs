@@ -1,0 +1,62 @@
+//! `tree`: draws the tree of keys.
+
+use super::support::{
+    context::Session,
+    error::CliError,
+    key,
+    keys::children::Children,
+    output::{self, row},
+};
+use console::style;
+use std::ffi::OsString;
+
+/// Draw the keys below a prefix as a tree, with counts
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Directory to draw; the final / is optional
+    prefix: Option<OsString>,
+
+    /// Number of levels to show
+    #[arg(short = 'L', long, value_name = "N", default_value = "32", value_parser = clap::value_parser!(u8).range(1..))]
+    depth: u8,
+
+    /// Revision to read at, 0 for the newest
+    #[arg(long, value_name = "REVISION", default_value = "0")]
+    rev: i64,
+}
+
+impl Args {
+    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+        let root = Children::of_directory(client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
+        let name = |name: &[u8]| if name.is_empty() { ".".to_owned() } else { output.decode().for_keys().display(name) };
+        if !output.has_layout() {
+            output::line(&directory_label(&name(&root.prefix), root.scan.count as i64))?;
+        }
+        let (revision, mut list) = (root.scan.revision(), output.list());
+        let mut levels = vec![(root, String::new())];
+        while let Some((level, indent)) = levels.last_mut() {
+            let Some(child) = level.next().await? else {
+                levels.pop();
+                continue;
+            };
+            let (branch, below) =
+                if level.scan.peek().await?.is_some() { ("├── ", "│   ") } else { ("└── ", "    ") };
+            let below = format!("{indent}{below}");
+            if output.has_layout() {
+                list.push([child.row(), row!["depth" => levels.len()]].concat())?;
+            } else {
+                let name = name(&child.path[level.prefix.len()..]);
+                let label = if child.is_directory { directory_label(&name, child.keys) } else { name };
+                output::line(&format!("{indent}{branch}{label}"))?;
+            }
+            if child.is_directory && levels.len() < usize::from(self.depth) {
+                levels.push((Children::of(client, child.path, revision).await?, below));
+            }
+        }
+        list.end()
+    }
+}
+
+fn directory_label(name: &str, keys: i64) -> String {
+    format!("{} ({keys})", style(name).cyan())
+}

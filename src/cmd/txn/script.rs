@@ -1,0 +1,247 @@
+//! The text form of compares and operations in transactions: `mod("key") > "0"`, `put key "a
+//! value"`.
+
+use crate::cmd::{
+    Personality, del, get, put,
+    support::{
+        args::command_line,
+        error::{CliError, Kind},
+        gotext::{parse_int, unquote},
+    },
+};
+use clap::{Parser, Subcommand};
+use quorate_proto::etcdserverpb::{
+    Compare, RequestOp,
+    compare::{CompareResult, CompareTarget, TargetUnion},
+    request_op::Request,
+};
+use std::{ffi::OsString, os::unix::ffi::OsStringExt};
+
+#[derive(Parser)]
+#[command(name = "txn", disable_help_subcommand = true)]
+struct Operation {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand)]
+enum Verb {
+    Put(put::Args),
+    Get(get::Args),
+    Del(del::Args),
+}
+
+/// Parses a compare.
+///
+/// # Errors
+/// The line is malformed. `quorate txn` can also compare leases, given in hexadecimal.
+pub fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
+    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
+    let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
+    let (target, rest) = split_once(bytes, |&byte| byte == b'(').ok_or_else(malformed)?;
+    let (key, rest) = unquote(rest).ok_or_else(malformed)?;
+    let rest = rest.strip_prefix(b") ").ok_or_else(malformed)?.trim_ascii_start();
+    let (operator, rest) = split_once(rest, u8::is_ascii_whitespace).ok_or_else(malformed)?;
+    let (value, _) = unquote(rest.trim_ascii_start()).ok_or_else(malformed)?;
+    let (target, operator) = (&*String::from_utf8_lossy(target), &*String::from_utf8_lossy(operator));
+
+    let number = |base| {
+        let text = String::from_utf8_lossy(&value);
+        parse_int(&text, base).map_err(|error| {
+            CliError::new(Kind::InvalidInput, format!("invalid txn compare request: {line}")).hint(error.to_string())
+        })
+    };
+    let (target, union) = match target {
+        "ver" | "version" => (CompareTarget::Version, TargetUnion::Version(number(10)?)),
+        "c" | "create" => (CompareTarget::Create, TargetUnion::CreateRevision(number(10)?)),
+        "m" | "mod" => (CompareTarget::Mod, TargetUnion::ModRevision(number(10)?)),
+        "val" | "value" => (CompareTarget::Value, TargetUnion::Value(value.into())),
+        "lease" if personality == Personality::Quorate => (CompareTarget::Lease, TargetUnion::Lease(number(16)?)),
+        "lease" => {
+            let error = CliError::new(Kind::Connection, format!("etcdctl cannot compare leases: {line}"));
+            return Err(error.hint("Use quorate txn, with the lease in hexadecimal"));
+        }
+        _ => return Err(malformed().hint(format!("Unknown target {target}: use create, mod, version, value or lease"))),
+    };
+    let result = match operator {
+        "=" => CompareResult::Equal,
+        "!=" => CompareResult::NotEqual,
+        ">" => CompareResult::Greater,
+        "<" => CompareResult::Less,
+        _ => {
+            let kind = if personality == Personality::Etcdctl { Kind::Connection } else { Kind::InvalidInput };
+            return Err(CliError::new(kind, format!("unknown operator {operator} in: {line}")).hint("Use =, !=, > or <"));
+        }
+    };
+    Ok(Compare {
+        result: result.into(),
+        target: target.into(),
+        key: key.into(),
+        target_union: Some(union),
+        range_end: Default::default(),
+    })
+}
+
+/// Parses an operation: a `put`, `get` or `del` command with its flags.
+///
+/// # Errors
+/// A malformed line: exit code 3. Wrong arguments of a command: as for that command.
+pub fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
+    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
+    let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
+    let words = words(bytes)?;
+    if words.len() < 2 {
+        return Err(invalid().hint("Write put, get or del with its arguments"));
+    }
+    let (_, operation): (_, Operation) = command_line::parse(&words).map_err(|error| invalid().hint(error.to_string()))?;
+    let request = match operation.verb {
+        // Standard input holds the transaction, so a value cannot be read from there.
+        Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),
+        Verb::Get(args) => Request::RequestRange(args.request()?),
+        Verb::Del(args) => Request::RequestDeleteRange(args.request()?),
+    };
+    Ok(RequestOp { request: Some(request) })
+}
+
+/// Splits a line into words by white space, except inside `"…"`, which may have escapes, and `'…'`,
+/// which may not. Quotes have a meaning only at the start of a word.
+///
+/// # Errors
+/// A double-quoted word with a wrong escape: exit code 3.
+pub fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
+    let mut words = Vec::new();
+    let mut rest = line.as_ref().trim_ascii_start();
+    while let Some(first) = rest.first() {
+        let (word, tail) = match first {
+            b'"' if has_closing_quote(rest) => unquote(rest).ok_or_else(|| {
+                CliError::new(Kind::InvalidInput, format!("invalid quoted string in: {}", String::from_utf8_lossy(line.as_ref())))
+            })?,
+            b'\'' if rest[1..].contains(&b'\'') => {
+                let (word, tail) = split_once(&rest[1..], |&byte| byte == b'\'').expect("a closing quote was found");
+                (word.into(), tail)
+            }
+            // A quote without a closing quote is ignored.
+            b'"' | b'\'' => {
+                rest = rest[1..].trim_ascii_start();
+                continue;
+            }
+            _ => {
+                let (word, tail) = split_once(rest, u8::is_ascii_whitespace).unwrap_or((rest, b""));
+                (word.into(), tail)
+            }
+        };
+        words.push(OsString::from_vec(word));
+        rest = tail.trim_ascii_start();
+    }
+    Ok(words)
+}
+
+fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
+    text.iter().position(is_separator).map(|at| (&text[..at], &text[at + 1..]))
+}
+
+/// Whether the double quote at the start of `text` has a closing quote.
+fn has_closing_quote(text: &[u8]) -> bool {
+    let mut escaped = false;
+    text[1..].iter().any(|&byte| {
+        let closing = byte == b'"' && !escaped;
+        escaped = byte == b'\\' && !escaped;
+        closing
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest};
+
+    fn refused<T: std::fmt::Debug>(result: Result<T, CliError>) -> (Kind, String) {
+        let error = result.unwrap_err();
+        (error.kind(), error.to_string())
+    }
+
+    #[test]
+    fn compares_are_parsed() {
+        let cases = [
+            (r#"mod("t") > "5""#, CompareTarget::Mod, CompareResult::Greater, TargetUnion::ModRevision(5)),
+            (r#"m("t") < "5""#, CompareTarget::Mod, CompareResult::Less, TargetUnion::ModRevision(5)),
+            (r#"create("t") = "0""#, CompareTarget::Create, CompareResult::Equal, TargetUnion::CreateRevision(0)),
+            (r#"ver("t") != "2""#, CompareTarget::Version, CompareResult::NotEqual, TargetUnion::Version(2)),
+            (r#"val("t")  =  "a\x00b""#, CompareTarget::Value, CompareResult::Equal, TargetUnion::Value("a\0b".into())),
+        ];
+        for (line, target, result, union) in cases {
+            let compare = compare(line, Personality::Etcdctl).unwrap();
+            assert_eq!((compare.target(), compare.result()), (target, result), "{line}");
+            assert_eq!((compare.key.as_ref(), compare.target_union), (b"t".as_slice(), Some(union)), "{line}");
+        }
+    }
+
+    #[test]
+    fn malformed_compares_are_refused() {
+        let of = |line| refused(compare(line, Personality::Etcdctl));
+        assert_eq!(of("nonsense"), (Kind::InvalidInput, "malformed comparison: nonsense".to_owned()));
+        assert_eq!(of(r#"mod(t) > "0""#).0, Kind::InvalidInput);
+        assert_eq!(of(r#"mod("t") > 0"#).0, Kind::InvalidInput);
+        assert_eq!(of(r#"mod("t")> "0""#).0, Kind::InvalidInput);
+        assert_eq!(of(r#"age("t") > "0""#).0, Kind::InvalidInput);
+        let text = r#"invalid txn compare request: mod("t") > "x""#;
+        assert_eq!(of(r#"mod("t") > "x""#), (Kind::InvalidInput, text.to_owned()));
+    }
+
+    #[test]
+    fn quorate_compares_leases() {
+        let compare = compare(r#"lease("t") = "1f""#, Personality::Quorate).unwrap();
+        assert_eq!(compare.target_union, Some(TargetUnion::Lease(31)));
+    }
+
+    #[test]
+    fn operations_are_parsed_with_their_flags() {
+        let of = |line| operation(line).unwrap().request.unwrap();
+        let put = PutRequest { key: "t".into(), value: "a b".into(), prev_kv: true, ..Default::default() };
+        assert_eq!(of(r#"put t "a b" --prev-kv"#), Request::RequestPut(put));
+        let get = RangeRequest { key: "t".into(), range_end: "u".into(), limit: 2, ..Default::default() };
+        assert_eq!(of("get t --prefix --limit=2"), Request::RequestRange(get));
+        let del = DeleteRangeRequest { key: "a".into(), range_end: "b".into(), prev_kv: false };
+        assert_eq!(of("del 'a' b"), Request::RequestDeleteRange(del));
+    }
+
+    #[test]
+    fn malformed_operations_are_refused() {
+        let text = "invalid txn request: frobnicate t".to_owned();
+        assert_eq!(refused(operation("frobnicate t")), (Kind::InvalidInput, text));
+        assert_eq!(refused(operation("put t 1 --nosuch")).0, Kind::InvalidInput);
+        assert_eq!(refused(operation("get")).0, Kind::InvalidInput);
+        assert_eq!(refused(operation("del a b c")).0, Kind::BadArgs);
+        assert_eq!(refused(operation("put a")).0, Kind::BadArgs);
+    }
+
+    #[test]
+    fn words_are_split_outside_quotes() {
+        let of = |line| words(line).unwrap().into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>();
+        assert_eq!(of(r#"  put a "b \"c\"\n" 'd "e' f"#), ["put", "a", "b \"c\"\n", "d \"e", "f"]);
+        assert_eq!(of(r#"a"b c"#), ["a\"b", "c"]);
+        assert_eq!(of(r#"put "a"#), ["put", "a"]);
+        assert_eq!(refused(words(r#"put "\q""#)).0, Kind::InvalidInput);
+    }
+
+    #[test]
+    fn mangled_scripts_are_split_at_white_space() {
+        let good = [
+            r#"mod("key \x01") > "0""#,
+            r#"put "a b" 'c d' --lease=12 --prev-kv"#,
+            r#"val("k") = "v""#,
+            "get --prefix --limit 3 k",
+            "del k --from-key",
+            r#"lease("k") != "3f""#,
+        ];
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
+            if !text.contains(['"', '\'']) {
+                assert_eq!(words(text).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
+            }
+            _ = (words(text), operation(text));
+            for personality in [Personality::Quorate, Personality::Etcdctl] {
+                _ = compare(text, personality);
+            }
+        });
+    }
+}
