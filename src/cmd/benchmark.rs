@@ -6,12 +6,12 @@ use std::{ffi::OsString, process::ExitCode};
 use clap::CommandFactory;
 
 use super::{
-    Personality,
     bench::Cli,
     support::{
         args::command_line,
         error::{CliError, Kind},
         output,
+        personality::Personality,
     },
 };
 

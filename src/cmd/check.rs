@@ -11,24 +11,24 @@ use tokio::time::Instant;
 
 use super::{
     bench::{
-        driver::{Run, drive_steps},
+        driver::drive_steps,
+        failure::Failure,
         flags::{complete_password, parse_duration},
         keys::{KeySpace, draw},
         metrics,
         pace::{Arrivals, Pace, Ticket},
         progress::Progress,
         requests,
-        tally::Detail,
-        wire::Failure,
+        tally::{Detail, Run},
     },
     support::{
         args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
         client::{Client, Retry, address},
         context::Context,
-        coordination::Signals,
         error::{CliError, Kind},
         gotext::quote,
         output::{Output, row},
+        signals::Signals,
     },
 };
 

@@ -1,15 +1,13 @@
 //! `defrag`: returns unused space of the database file to the file system, member by member.
 
-use super::{
-    endpoint::endpoints,
-    support::{
-        args::unused_args::UnusedArgs,
-        client::{Client, Retry},
-        context::Context,
-        error::{CliError, Kind, note},
-        gotext::{format_duration, human_bytes},
-        output::{Cell, Output, row},
-    },
+use super::support::{
+    args::unused_args::UnusedArgs,
+    client::{Client, Retry},
+    cluster::endpoints::endpoints,
+    context::Context,
+    error::{CliError, Kind, note},
+    gotext::{format_duration, human_bytes},
+    output::{Cell, Output, row},
 };
 use quorate_core::offline::defragment::defragment;
 use quorate_proto::etcdserverpb::DefragmentRequest;

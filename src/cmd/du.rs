@@ -1,12 +1,11 @@
 //! `du`: shows which prefixes use the space.
 
 use super::support::{
-    client::Retry,
+    client::{Retry, own_call_error},
     context::Context,
     error::{CliError, note},
     key,
     output::{Cell, row},
-    own_calls::own_call_error,
 };
 use quorate_proto::storage::{PrefixUsage, UsageRequest};
 use std::ffi::OsString;

@@ -3,12 +3,12 @@
 use super::support::{
     client::Client,
     context::Session,
-    coordination::Signals,
     error::{CliError, Kind, note},
     gotext::quote,
     key,
     keys::{requests, text_diff},
     output::{self, Decode, row},
+    signals::Signals,
 };
 use bytes::Bytes;
 use quorate_proto::mvccpb::KeyValue;

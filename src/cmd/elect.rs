@@ -3,10 +3,11 @@
 use super::support::{
     client::{Connection, Retry, RpcError},
     context::{Context, Session},
-    coordination::{self, Signals},
+    coordination,
     error::{CliError, Kind},
     key,
     output::Reply,
+    signals::Signals,
 };
 use bytes::Bytes;
 use quorate_proto::{

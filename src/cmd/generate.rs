@@ -1,7 +1,7 @@
 //! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and `docs/openapi.json`.
 
 use super::{
-    Personality, completion, definitions, help,
+    completion, help,
     support::error::{CliError, Kind},
 };
 use clap::{Command, Parser, Subcommand};
@@ -49,27 +49,31 @@ enum What {
 }
 
 impl Cli {
+    /// Writes the files for `root`, the definition of all commands.
+    ///
     /// # Errors
     /// The directory cannot be written: exit code 6.
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub fn run(self, mut root: Command) -> Result<ExitCode, CliError> {
+        root.build();
+        let root = &root;
         match self.what {
-            What::All { directory } => update_checkout(Path::new(&directory))?,
+            What::All { directory } => update_checkout(Path::new(&directory), root)?,
             What::Completions { directory } => write(Path::new(&directory), &completions())?,
-            What::Docs { directory } => write(Path::new(&directory), &vec![reference()])?,
-            What::Man { directory } => write(Path::new(&directory), &manual()?)?,
+            What::Docs { directory } => write(Path::new(&directory), &vec![reference(root)])?,
+            What::Man { directory } => write(Path::new(&directory), &manual(root)?)?,
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
 /// Returns all generated files of the repository, by directory.
-fn all() -> Result<[(&'static str, Files); 3], CliError> {
-    let docs = vec![reference(), ("openapi.json".into(), quorate_core::openapi_document().into())];
-    Ok([("completions", completions()), ("docs", docs), ("man", manual()?)])
+fn all(root: &Command) -> Result<[(&'static str, Files); 3], CliError> {
+    let docs = vec![reference(root), ("openapi.json".into(), quorate_core::openapi_document().into())];
+    Ok([("completions", completions()), ("docs", docs), ("man", manual(root)?)])
 }
 
-fn update_checkout(root: &Path) -> Result<(), CliError> {
-    let man = root.join("man");
+fn update_checkout(checkout: &Path, root: &Command) -> Result<(), CliError> {
+    let man = checkout.join("man");
     for entry in fs::read_dir(&man).map_err(CliError::of_file(&man))? {
         let path = entry?.path();
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -77,7 +81,7 @@ fn update_checkout(root: &Path) -> Result<(), CliError> {
             fs::remove_file(&path).map_err(CliError::of_file(&path))?;
         }
     }
-    all()?.iter().try_for_each(|(directory, files)| write(&root.join(directory), files))
+    all(root)?.iter().try_for_each(|(directory, files)| write(&checkout.join(directory), files))
 }
 
 fn write(directory: &Path, files: &Files) -> Result<(), CliError> {
@@ -96,18 +100,14 @@ fn completions() -> Files {
     completion::SHELLS.map(|shell| (shell.file.to_owned(), shell.script.into())).into()
 }
 
-fn reference() -> (String, Vec<u8>) {
-    let mut root = definitions(Personality::Quorate);
-    root.build();
-    ("cli.md".into(), help::reference::markdown(&root).into())
+fn reference(root: &Command) -> (String, Vec<u8>) {
+    ("cli.md".into(), help::reference::markdown(root).into())
 }
 
 /// One page for the program, and one for each command and subcommand.
-fn manual() -> Result<Files, CliError> {
+fn manual(root: &Command) -> Result<Files, CliError> {
     let mut files = Files::new();
-    let mut root = definitions(Personality::Quorate);
-    root.build();
-    pages(root, None, &mut files)?;
+    pages(root.clone(), None, &mut files)?;
     Ok(files)
 }
 
@@ -132,12 +132,19 @@ fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cmd::{definitions, support::personality::Personality};
 
     const REMEDY: &str = "run `cargo run -- generate all .`";
 
+    fn root() -> Command {
+        let mut root = definitions(Personality::Quorate);
+        root.build();
+        root
+    }
+
     #[test]
     fn committed_files_are_current() {
-        for (directory, files) in all().unwrap() {
+        for (directory, files) in all(&root()).unwrap() {
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
             for (name, content) in &files {
                 let is_current = fs::read(path.join(name)).is_ok_and(|committed| committed == *content);
@@ -155,7 +162,7 @@ mod tests {
         let checkout = tempfile::tempdir().unwrap();
         let man = checkout.path().join("man");
         write(&man, &vec![("quorate-old.1".into(), Vec::new()), ("other.1".into(), Vec::new())]).unwrap();
-        update_checkout(checkout.path()).unwrap();
+        update_checkout(checkout.path(), &root()).unwrap();
         assert_eq!(["quorate-old.1", "other.1", "quorate-put.1"].map(|name| man.join(name).exists()), [false, true, true]);
     }
 }

@@ -1,16 +1,14 @@
 //! `get`: reads a key or a range.
 
-use super::{
-    Personality,
-    support::{
-        client::{Connection, Retry},
-        context::Context,
-        error::{CliError, Kind},
-        gotext::{NumberError, parse_int, quote},
-        key,
-        keys::scan::Scan,
-        output::{Format, Reply, Row, key_row, row},
-    },
+use super::support::{
+    client::{Connection, Retry},
+    context::Context,
+    error::{CliError, Kind},
+    gotext::{NumberError, parse_int, quote},
+    key,
+    keys::scan::Scan,
+    output::{Format, Reply, Row, key_row, row},
+    personality::Personality,
 };
 use quorate_proto::etcdserverpb::{
     RangeRequest, RangeResponse,

@@ -1,17 +1,16 @@
 //! `lock`: holds a lock while a command runs, or until a signal.
 
-use super::{
-    Personality,
-    support::{
-        args::extensions,
-        client::{Client, Connection},
-        context::{Context, Session},
-        coordination::{self, Lease, Signals},
-        error::{CliError, Kind, note},
-        gotext::{NumberError, parse_int, quote},
-        key,
-        output::{self, Format, Reply},
-    },
+use super::support::{
+    args::extensions,
+    client::{Client, Connection},
+    context::{Context, Session},
+    coordination::{self, Lease},
+    error::{CliError, Kind, note},
+    gotext::{NumberError, parse_int, quote},
+    key,
+    output::{self, Format, Reply},
+    personality::Personality,
+    signals::Signals,
 };
 use bytes::Bytes;
 use quorate_proto::v3lockpb::{LockRequest, LockResponse};
@@ -224,7 +223,7 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::{Personality, txn::script};
+    use crate::cmd::{support::personality::Personality, txn::script};
     use quorate_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 
     #[test]

@@ -3,16 +3,14 @@
 //! A watch replays the history, because reads cannot find deletions. If the key exists, the history
 //! ends with its present version. Otherwise a progress notification marks the end.
 
-use super::{
-    support::{
-        context::Session,
-        error::{CliError, Kind, note},
-        gotext::quote,
-        key,
-        keys::requests,
-        output::{Cell, Decode, Row, event_cell, row},
-    },
-    watch::{self, Watcher},
+use super::support::{
+    context::Session,
+    error::{CliError, Kind, note},
+    gotext::quote,
+    key,
+    keys::requests,
+    output::{Cell, Decode, Row, event_cell, row},
+    watcher::{self, Watcher},
 };
 use jiff::Timestamp;
 use quorate_proto::mvccpb::{KeyValue, event::EventType};
@@ -62,7 +60,7 @@ impl Args {
                 versions.extend(requests::get(client, &key, reached).await?.0);
                 watcher = Watcher::of_key(client, &key, reached + 1);
             } else if reply.canceled {
-                return Err(watch::cancellation(&reply));
+                return Err(watcher::cancellation(&reply));
             } else if versions.is_empty() && last.version == 0 {
                 reached = reply.header.unwrap_or_default().revision;
             }

@@ -19,9 +19,8 @@ use super::{
         error::{CliError, Kind, note},
         gotext::parse_bool,
         key, output, rpc_error,
-        watcher::Watcher,
+        watcher::{Watch, Watcher},
     },
-    watch::args::Watch,
 };
 
 /// Keys that the first copy reads at a time.

@@ -14,9 +14,10 @@
 //!
 //! - A command's flags are declared once: as a clap structure, or for `serve` in its table. Parsing,
 //!   environment variables, help, completions and manual pages are made from that.
-//! - Shared by the client commands: [`global`] (flags of every command), [`context`], [`client`],
-//!   [`output`], [`key`] and [`gotext`] (the text forms of Go).
-//! - A failure is an [`error::CliError`]. Its kind is the exit code.
+//! - Each command has a file or folder of its name. [`etcdutl`] and [`benchmark`] are programs of
+//!   etcd that this binary also replaces. What commands share is in [`support`].
+//! - The [`shell`] is the only command that uses this module, because it runs the other commands.
+//! - A failure is a [`CliError`]. Its kind is the exit code.
 
 #![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
 
@@ -29,6 +30,7 @@ mod cert;
 mod check;
 mod compaction;
 mod completion;
+mod cp;
 mod defrag;
 mod del;
 mod diff;
@@ -55,6 +57,7 @@ mod make_mirror;
 mod member;
 mod migrate;
 mod move_leader;
+mod mv;
 mod options;
 mod put;
 mod quota;
@@ -74,7 +77,7 @@ mod wait;
 mod watch;
 
 use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, ready};
 use std::{
     env,
     ffi::{OsStr, OsString},
@@ -91,26 +94,9 @@ use support::{
     context::Context,
     error::{CliError, Kind, note},
     key, output,
+    personality::Personality,
+    runtime::runtime,
 };
-
-/// The program whose command-line conventions apply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Personality {
-    Quorate,
-    Etcdctl,
-    Etcd,
-}
-
-impl Personality {
-    /// The program's name in texts.
-    pub const fn program(self) -> &'static str {
-        match self {
-            Self::Quorate => "quorate",
-            Self::Etcdctl => "etcdctl",
-            Self::Etcd => "etcd",
-        }
-    }
-}
 
 /// The client's commands.
 #[derive(Debug, Parser)]
@@ -135,7 +121,7 @@ enum Verb {
     Txn(txn::Args),
     Watch(watch::Args),
     #[command(flatten)]
-    Keys(support::keys::Verb),
+    Keys(KeyVerb),
     Shell(shell::Args),
     Compaction(compaction::Args),
     #[command(subcommand)]
@@ -175,6 +161,22 @@ enum Verb {
     Version(version::Args),
     Options(options::Args),
     Completion(completion::Args),
+}
+
+// The commands for keys that etcdctl does not have. A doc comment here would replace the help text.
+#[derive(Debug, Subcommand)]
+enum KeyVerb {
+    Ls(ls::Args),
+    Tree(tree::Args),
+    Edit(edit::Args),
+    Cas(cas::Args),
+    Cp(cp::Args),
+    Mv(mv::Args),
+    Log(log::Args),
+    Diff(diff::Args),
+    Wait(wait::Args),
+    Export(export::Args),
+    Import(import::Args),
 }
 
 /// Commands with separate flags instead of the global ones.
@@ -237,7 +239,7 @@ fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
         "grpc-proxy" => read_tool(args, grpc_proxy::Cli::run),
         "cert" => read_tool(args, cert::Cli::run),
         "recover" => read_tool(args, recover::Cli::run),
-        _ => read_tool(args, generate::Cli::run),
+        _ => read_tool(args, |cli: generate::Cli| cli.run(definitions(Personality::Quorate))),
     };
     done.unwrap_or_else(|error| error.report())
 }
@@ -289,7 +291,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     let first = line.path.first().map(String::as_str).unwrap_or_default();
     if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
-        help::print(personality, &line.path, line.help == Some(true))?;
+        print_help(personality, &line.path, line.help == Some(true))?;
         return Ok(ExitCode::SUCCESS);
     }
     if TOOLS.contains(&first) {
@@ -305,6 +307,16 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     Ok(ExitCode::SUCCESS)
 }
 
+/// Prints the help of the command at `path`.
+fn print_help(personality: Personality, path: &[String], is_long: bool) -> Result<(), CliError> {
+    let root = match personality {
+        Personality::Quorate => definitions(personality).mut_args(|arg| arg.hide(true)),
+        _ => full_definitions(personality),
+    };
+    let is_client = !path.first().is_some_and(|name| TOOLS.contains(&name.as_str()));
+    help::print(root, is_client, personality, path, is_long)
+}
+
 /// The client commands under a program's name. etcdctl lacks our additions.
 fn commands(personality: Personality) -> Command {
     let root = Cli::command().name(personality.program()).mut_args(|arg| arg.global(true).hide_short_help(true));
@@ -312,7 +324,7 @@ fn commands(personality: Personality) -> Command {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || support::keys::Verb::has_subcommand(name)
+        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || KeyVerb::has_subcommand(name)
     });
     let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace", "repair"]))
@@ -371,10 +383,6 @@ fn parser_definitions(personality: Personality) -> Command {
     root
 }
 
-fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()
-}
-
 fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
     let runtime = runtime()?;
     let result = runtime.block_on(async {
@@ -388,45 +396,64 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
     result
 }
 
-/// Runs a client command. The future is boxed, because the shell calls this function again.
+/// Runs a client command. Each command has its own boxed future, so the compiler does not merge
+/// them into one huge function.
 fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliError>> {
-    Box::pin(async move {
-        match verb {
-            Verb::Put(args) => args.run(context).await,
-            Verb::Get(args) => args.run(context).await,
-            Verb::Del(args) => args.run(context).await,
-            Verb::Txn(args) => args.run(context).await,
-            Verb::Watch(args) => args.run(context).await,
-            Verb::Keys(verb) => verb.run(context).await,
-            Verb::Shell(args) => args.run(context).await,
-            Verb::Compaction(args) => args.run(context).await,
-            Verb::Lease(verb) => verb.run(context).await,
-            Verb::Member(verb) => verb.run(context).await,
-            Verb::Discovery(verb) => verb.run(context).await,
-            Verb::Endpoint(args) => args.run(context).await,
-            Verb::MoveLeader(args) => args.run(context).await,
-            Verb::Alarm(verb) => verb.run(context).await,
-            Verb::Defrag(args) => args.run(context).await,
-            Verb::Du(args) => args.run(context).await,
-            Verb::Top(args) => args.run(context).await,
-            Verb::Quota(verb) => verb.run(context).await,
-            Verb::Snapshot(verb) => verb.run(context).await,
-            Verb::Migrate(verb) => verb.run(context).await,
-            Verb::Auth(verb) => verb.run(context).await,
-            Verb::User(verb) => verb.run(context).await,
-            Verb::Role(verb) => verb.run(context).await,
-            Verb::Downgrade(verb) => verb.run(context).await,
-            Verb::MakeMirror(args) => Box::pin(args.run(context)).await,
-            Verb::Doctor(args) => Box::pin(args.run(context)).await,
-            Verb::Status(args) => Box::pin(args.run(context)).await,
-            Verb::Lock(args) => args.run(context).await,
-            Verb::Elect(args) => args.run(context).await,
-            Verb::Check(verb) => Box::pin(verb.run(context)).await,
-            Verb::Version(_) => version::print(context),
-            Verb::Options(_) => options::print(context.personality),
-            Verb::Completion(args) => args.run(context.personality.program()),
+    match verb {
+        Verb::Put(args) => Box::pin(args.run(context)),
+        Verb::Get(args) => Box::pin(args.run(context)),
+        Verb::Del(args) => Box::pin(args.run(context)),
+        Verb::Txn(args) => Box::pin(args.run(context)),
+        Verb::Watch(args) => Box::pin(args.run(context)),
+        Verb::Keys(verb) => Box::pin(verb.run(context)),
+        Verb::Shell(args) => Box::pin(args.run(context)),
+        Verb::Compaction(args) => Box::pin(args.run(context)),
+        Verb::Lease(verb) => Box::pin(verb.run(context)),
+        Verb::Member(verb) => Box::pin(verb.run(context)),
+        Verb::Discovery(verb) => Box::pin(verb.run(context)),
+        Verb::Endpoint(args) => Box::pin(args.run(context)),
+        Verb::MoveLeader(args) => Box::pin(args.run(context)),
+        Verb::Alarm(verb) => Box::pin(verb.run(context)),
+        Verb::Defrag(args) => Box::pin(args.run(context)),
+        Verb::Du(args) => Box::pin(args.run(context)),
+        Verb::Top(args) => Box::pin(args.run(context)),
+        Verb::Quota(verb) => Box::pin(verb.run(context)),
+        Verb::Snapshot(verb) => Box::pin(verb.run(context)),
+        Verb::Migrate(verb) => Box::pin(verb.run(context)),
+        Verb::Auth(verb) => Box::pin(verb.run(context)),
+        Verb::User(verb) => Box::pin(verb.run(context)),
+        Verb::Role(verb) => Box::pin(verb.run(context)),
+        Verb::Downgrade(verb) => Box::pin(verb.run(context)),
+        Verb::MakeMirror(args) => Box::pin(args.run(context)),
+        Verb::Doctor(args) => Box::pin(args.run(context)),
+        Verb::Status(args) => Box::pin(args.run(context)),
+        Verb::Lock(args) => Box::pin(args.run(context)),
+        Verb::Elect(args) => Box::pin(args.run(context)),
+        Verb::Check(verb) => Box::pin(verb.run(context)),
+        Verb::Version(_) => Box::pin(ready(version::print(context))),
+        Verb::Options(_) => Box::pin(ready(options::print(context.personality))),
+        Verb::Completion(args) => Box::pin(ready(args.run(context.personality.program()))),
+    }
+}
+
+impl KeyVerb {
+    async fn run(self, context: &Context) -> Result<(), CliError> {
+        let session = &context.session()?;
+        session.output.check_rows()?;
+        match self {
+            Self::Ls(args) => args.run(session).await,
+            Self::Tree(args) => args.run(session).await,
+            Self::Edit(args) => args.run(session, &context.global.endpoints).await,
+            Self::Cas(args) => args.run(session).await,
+            Self::Cp(args) => args.run(session).await,
+            Self::Mv(args) => args.run(session).await,
+            Self::Log(args) => args.run(session).await,
+            Self::Diff(args) => args.run(session, &context.global).await,
+            Self::Wait(args) => args.run(session).await,
+            Self::Export(args) => args.run(session).await,
+            Self::Import(args) => args.run(session).await,
         }
-    })
+    }
 }
 
 #[cfg(test)]
@@ -438,6 +465,18 @@ mod tests {
         parser_definitions(Personality::Quorate).debug_assert();
         parser_definitions(Personality::Etcdctl).debug_assert();
         full_definitions(Personality::Quorate).debug_assert();
+    }
+
+    #[test]
+    fn files_are_named_after_the_commands() {
+        let root = help_definitions(Personality::Quorate);
+        let commands = root.get_subcommands().map(Command::get_name).chain(["benchmark", "etcdutl"]);
+        let mut expected: Vec<_> = commands.chain(["mod", "support"]).map(|name| name.replace('-', "_")).collect();
+        let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/cmd")).unwrap();
+        let mut found: Vec<_> = entries.map(|entry| entry.unwrap().path().file_stem().unwrap().display().to_string()).collect();
+        expected.sort();
+        found.sort();
+        assert_eq!(found, expected, "code that commands share belongs in support/");
     }
 
     #[test]

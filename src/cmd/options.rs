@@ -1,15 +1,13 @@
 //! `options`: the flags that every client command takes.
 
-use super::{
-    Personality,
-    support::{
-        args::{
-            global::{self, Global},
-            unused_args::UnusedArgs,
-        },
-        error::CliError,
-        output,
+use super::support::{
+    args::{
+        global::{self, Global},
+        unused_args::UnusedArgs,
     },
+    error::CliError,
+    output,
+    personality::Personality,
 };
 use clap::{Args as _, Command};
 

@@ -1,12 +1,11 @@
 //! `quota`: sets, removes and lists the quotas of prefixes.
 
 use super::support::{
-    client::Retry,
+    client::{Retry, own_call_error},
     context::Context,
     error::CliError,
     key,
     output::{Cell, Row, row},
-    own_calls::own_call_error,
 };
 use bytesize::ByteSize;
 use quorate_proto::storage::{ListQuotasRequest, Quota};

@@ -15,10 +15,10 @@ use super::support::{
         view::{MemberView, View},
     },
     context::Context,
-    coordination::Signals,
     error::{CliError, Kind, note},
     gotext::{format_duration, parse_duration},
     output::{self, Cell, Row, row},
+    signals::Signals,
 };
 
 /// Default timeout while watching, so that a silent member does not stall the page.

@@ -1,14 +1,11 @@
 //! `top`: shows the busiest prefixes and clients of each second.
 
-use super::{
-    endpoint::endpoints,
-    support::{
-        client::{Client, Retry},
-        context::Context,
-        error::{CliError, note},
-        output::{Cell, Row, clear_screen, row},
-        own_calls::own_call_error,
-    },
+use super::support::{
+    client::{Client, Retry, own_call_error},
+    cluster::endpoints::endpoints,
+    context::Context,
+    error::{CliError, note},
+    output::{Cell, Row, clear_screen, row},
 };
 use console::Term;
 use futures_util::future::join_all;

@@ -1,9 +1,6 @@
 //! `version`: prints the version of the program and of the API.
 
-use super::{
-    Personality,
-    support::{args::unused_args::UnusedArgs, context::Context, error::CliError, output},
-};
+use super::support::{args::unused_args::UnusedArgs, context::Context, error::CliError, output, personality::Personality};
 
 /// The version of etcd with the same API.
 const ETCD_VERSION: &str = "3.7.1";

@@ -1,16 +1,14 @@
 //! `wait`: blocks until a key meets a condition.
 
-use super::{
-    support::{
-        client::Client,
-        context::Session,
-        error::{CliError, Kind},
-        gotext::{format_duration, parse_duration, quote},
-        key,
-        keys::requests,
-        output::key_row,
-    },
-    watch::{self, Watcher},
+use super::support::{
+    client::Client,
+    context::Session,
+    error::{CliError, Kind},
+    gotext::{format_duration, parse_duration, quote},
+    key,
+    keys::requests,
+    output::key_row,
+    watcher::{self, Watcher},
 };
 use bytes::Bytes;
 use quorate_proto::mvccpb::KeyValue;
@@ -109,7 +107,7 @@ impl Condition {
                 watcher = Watcher::of_key(client, &first.key, revision + 1);
                 vec![kv]
             } else if reply.canceled {
-                return Err(watch::cancellation(&reply));
+                return Err(watcher::cancellation(&reply));
             } else {
                 reply.events.into_iter().filter_map(|event| event.kv).collect()
             };

@@ -5,7 +5,7 @@ use std::{convert::Infallible, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use quorate_proto::etcdserverpb::{CompactionRequest, RangeResponse};
 
-use super::{flags::parse_duration, method, pool::Pool, report::Report, requests, tally::Tally, wire::Failure};
+use super::{failure::Failure, flags::parse_duration, method, pool::Pool, report::Report, requests, tally::Tally};
 use crate::cmd::support::rpc_error::REQUIRED_COMPACTED;
 
 #[derive(clap::Args, Clone, Debug)]

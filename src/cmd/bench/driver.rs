@@ -5,7 +5,7 @@
 //! what a connection has received, lets its clients count responses and write the next requests,
 //! and sends those requests together.
 
-use std::{cell::RefCell, future::Future, time::Duration};
+use std::{cell::RefCell, future::Future};
 
 use bytes::Bytes;
 use futures_util::{
@@ -14,16 +14,17 @@ use futures_util::{
 };
 
 use super::{
+    failure::Failure,
     flags::Load,
     pace::{Pace, Schedule, Ticket},
     pool::Pool,
     progress::Progress,
     report::Report,
-    tally::Tally,
+    tally::{Run, Tally},
     usage::Meter,
-    wire::{Caller, Failure},
+    wire::Caller,
 };
-use crate::cmd::support::coordination::Signals;
+use crate::cmd::support::signals::Signals;
 
 /// A request that needs several calls, or the content of a response. It gets the number of its
 /// client.
@@ -41,18 +42,6 @@ pub trait Operation {
     fn finished(&mut self, client: usize, succeeded: bool) {
         let _ = (client, succeeded);
     }
-}
-
-/// The result of a run.
-#[derive(Default)]
-pub struct Run {
-    pub tally: Tally,
-    /// Open loop: how late each request was sent.
-    pub sent_late: Option<Tally>,
-    pub unsent: u64,
-    /// The user has interrupted the run.
-    pub interrupted: bool,
-    pub elapsed: Duration,
 }
 
 /// Runs `operation` and returns its report as `name`, with processor time.

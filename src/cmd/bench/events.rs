@@ -13,11 +13,11 @@ use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchRespons
 use tokio::{sync::Notify, time::timeout};
 
 use super::{
-    driver::Run,
+    failure::Failure,
     method,
     pool::Pool,
-    tally::Tally,
-    wire::{Failure, Incoming, Outgoing, frame},
+    tally::{Run, Tally},
+    wire::{Incoming, Outgoing, frame},
 };
 
 /// Limit of remembered writes. The delay of an older event counts from the oldest of them.

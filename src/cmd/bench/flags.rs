@@ -193,7 +193,7 @@ impl Shared {
             as_benchmark: self.as_benchmark,
             target_leader: self.target_leader,
             all_members: !self.auto_sync_interval.is_zero(),
-            user: super::login::request(&self.user, &self.password),
+            user: login_request(&self.user, &self.password),
             clients: self.clients,
             connections: self.connections,
             pace,
@@ -302,6 +302,12 @@ pub fn parse_duration(text: &str) -> anyhow::Result<Duration> {
     Ok(duration)
 }
 
+/// Returns the login for the flags `--user` and `--password`, if there is a user.
+pub fn login_request(user: &str, password: &str) -> Option<AuthenticateRequest> {
+    let (name, password) = user.split_once(':').filter(|_| password.is_empty()).unwrap_or((user, password));
+    (!name.is_empty()).then(|| AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -315,5 +321,17 @@ mod tests {
         for text in ["", "s", "10x", "-1s", "-1", "1..2s", "nan", "s10", "1e15", "9000h", "99999999999999h"] {
             assert!(parse_duration(text).is_err(), "{text:?}");
         }
+    }
+
+    #[test]
+    fn password_is_part_of_user_or_separate() {
+        let request = |user: &str, password: &str| {
+            let AuthenticateRequest { name, password } = login_request(user, password).unwrap();
+            [name, password]
+        };
+        assert_eq!(request("u:p:q", ""), ["u", "p:q"]);
+        assert_eq!(request("u", "p"), ["u", "p"]);
+        assert_eq!(request("u:v", "p"), ["u:v", "p"]);
+        assert_eq!(request("u", ""), ["u", ""]);
     }
 }

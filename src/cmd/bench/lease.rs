@@ -10,12 +10,13 @@ use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse, LeaseKe
 
 use super::{
     driver::{Operation, measure},
+    failure::Failure,
     flags::Load,
     method,
     pace::Ticket,
     pool::Pool,
     report::Report,
-    wire::{Failure, frame},
+    wire::frame,
 };
 
 /// Limit of concurrent grants while the clients' leases are created.

@@ -5,7 +5,7 @@
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
+use quorate_proto::etcdserverpb::AuthenticateResponse;
 
 use super::{
     driver::{Operation, measure},
@@ -37,12 +37,6 @@ pub async fn run(pool: &Pool, load: &Load) -> anyhow::Result<Report> {
     measure("login", pool, load, Logins { request }).await
 }
 
-/// Returns the login for the flags `--user` and `--password`, if there is a user.
-pub fn request(user: &str, password: &str) -> Option<AuthenticateRequest> {
-    let (name, password) = user.split_once(':').filter(|_| password.is_empty()).unwrap_or((user, password));
-    (!name.is_empty()).then(|| AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
-}
-
 impl Operation for Logins {
     fn path(&self) -> &'static str {
         AUTHENTICATE
@@ -50,22 +44,5 @@ impl Operation for Logins {
 
     fn message(&mut self, _client: usize, _ticket: &Ticket) -> Bytes {
         self.request.clone()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn password_is_part_of_user_or_separate() {
-        let request = |user: &str, password: &str| {
-            let AuthenticateRequest { name, password } = request(user, password).unwrap();
-            [name, password]
-        };
-        assert_eq!(request("u:p:q", ""), ["u", "p:q"]);
-        assert_eq!(request("u", "p"), ["u", "p"]);
-        assert_eq!(request("u:v", "p"), ["u:v", "p"]);
-        assert_eq!(request("u", ""), ["u", ""]);
     }
 }

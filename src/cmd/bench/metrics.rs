@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context;
 
-use super::usage::ServerUsage;
 use crate::cmd::support::client::fetch_page;
 use quorate_core::security::tls::{ClientTls, connect::Connector};
 
@@ -18,4 +17,11 @@ pub async fn read(url: &str, tls: Option<&Arc<ClientTls>>, time_limit: Duration)
     };
     let cpu = Duration::try_from_secs_f64(value("process_cpu_seconds_total")?).with_context(context)?;
     Ok(ServerUsage { cpu, memory_bytes: value("process_resident_memory_bytes")? as u64 })
+}
+
+/// Processor time and resident memory of one or more server processes together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ServerUsage {
+    pub cpu: Duration,
+    pub memory_bytes: u64,
 }

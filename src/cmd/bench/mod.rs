@@ -12,7 +12,8 @@
 //!   minutes.
 //! - [`suite`] starts both servers and compares them under a table of loads.
 //! - [`usage`] measures processor time and memory.
-//! - [`benchmark`] and [`check`] are etcd's tools of these names, on the same driver.
+//!
+//! The commands `benchmark` and `check` use the same driver.
 //!
 //! Not supported: reconnecting after a lost connection.
 
@@ -21,8 +22,11 @@
 mod compactor;
 pub mod driver;
 mod events;
+pub mod failure;
+mod figures;
 pub mod flags;
 mod formats;
+mod hash_check;
 pub mod keys;
 mod kubernetes;
 mod lease;
@@ -31,6 +35,7 @@ mod method;
 pub mod metrics;
 mod mutex;
 mod mvcc;
+mod operation;
 pub mod pace;
 mod pool;
 pub mod progress;
@@ -62,15 +67,12 @@ use std::{
 
 use anyhow::{Context, bail};
 use clap::Parser;
-use futures_util::future::LocalBoxFuture;
-
-use flags::{Load, Shared};
-use formats::Results;
-use pool::Pool;
-use progress::Progress;
-use report::Report;
 
 use super::support::error::{CliError, Kind};
+use flags::Shared;
+use formats::Results;
+use operation::OperationArgs;
+use report::Report;
 
 /// Measure a server: throughput, latency, processor time, memory
 ///
@@ -80,29 +82,15 @@ use super::support::error::{CliError, Kind};
 #[command(name = "bench", subcommand_required = true, arg_required_else_help = true)]
 pub struct Cli {
     #[command(flatten)]
-    shared: Shared,
+    pub shared: Shared,
     #[command(subcommand)]
-    operation: OperationArgs,
+    verb: Verb,
 }
 
 #[derive(clap::Subcommand, Clone, Debug)]
-enum OperationArgs {
-    Put(put::PutArgs),
-    Load(put::LoadArgs),
-    Range(range::RangeArgs),
-    #[command(visible_alias = "txn-put")]
-    Txn(txn::TxnArgs),
-    TxnMixed(txn_mixed::MixedArgs),
-    Stm(stm::StmArgs),
-    Watch(watch::WatchArgs),
-    WatchGet(watch_get::WatchGetArgs),
-    WatchLatency(watch_latency::LatencyArgs),
-    #[command(visible_alias = "lease-keepalive")]
-    Lease(lease::LeaseArgs),
-    Login(login::LoginArgs),
-    #[command(visible_alias = "k8s")]
-    Kubernetes(kubernetes::KubernetesArgs),
-    Mvcc(mvcc::MvccArgs),
+enum Verb {
+    #[command(flatten)]
+    Operation(OperationArgs),
     Suite(suite::SuiteArgs),
 }
 
@@ -133,7 +121,7 @@ impl Cli {
 fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
     flags::complete_password(&cli.shared.user, &mut cli.shared.password)?;
     let shared = &cli.shared;
-    let is_suite = matches!(cli.operation, OperationArgs::Suite(_));
+    let is_suite = matches!(cli.verb, Verb::Suite(_));
     let report_path = shared.report.clone().or_else(|| is_suite.then(|| suite::REPORT_DEFAULT.into()));
     if let Some(path) = &report_path {
         formats::check_directory(path)?;
@@ -160,11 +148,14 @@ fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
 }
 
 async fn measure(cli: &Cli) -> anyhow::Result<Results> {
-    let Cli { shared, operation } = cli;
+    let shared = &cli.shared;
+    let operation = match &cli.verb {
+        Verb::Operation(operation) => operation,
+        Verb::Suite(args) => return Ok(Results::Suite(Box::pin(args.run(shared)).await?)),
+    };
     let load = || shared.load(&shared.server_pid, operation.total_default());
     let report = match operation {
-        OperationArgs::Suite(args) => return Ok(Results::Suite(Box::pin(args.run(shared)).await?)),
-        _ if !shared.vs.is_empty() => return Ok(Results::Comparison(Box::new(versus::compare(cli).await?))),
+        _ if !shared.vs.is_empty() => return Ok(Results::Comparison(Box::new(versus::compare(shared, operation).await?))),
         OperationArgs::Mvcc(args) => args.run(&load()?).await?,
         _ => operation.round(&shared.endpoints, load()?, "").await?,
     };
@@ -177,43 +168,5 @@ fn verdict(report: &Report) -> Option<String> {
         Some(lost) => Some(lost.clone()),
         None if report.all_failed() => Some(format!("every request to {} has failed", report.endpoints.join(","))),
         None => None,
-    }
-}
-
-impl OperationArgs {
-    /// Number of requests if the flags set no end.
-    fn total_default(&self) -> u64 {
-        match self {
-            OperationArgs::Watch(_) | OperationArgs::WatchLatency(_) => watch::PUTS_DEFAULT,
-            OperationArgs::Mvcc(_) => mvcc::PUTS_DEFAULT,
-            _ => flags::TOTAL_DEFAULT,
-        }
-    }
-
-    /// Connects and runs the operation once. `title` is shown with the progress bar.
-    async fn round(&self, endpoints: &[wire::Endpoint], mut load: Load, title: &str) -> anyhow::Result<Report> {
-        match self {
-            OperationArgs::Watch(args) => args.adjust(&mut load)?,
-            OperationArgs::WatchLatency(args) => args.adjust(&mut load)?,
-            _ => {}
-        }
-        load.progress = Progress::on_terminal(title, &load.pace);
-        let (pool, load) = (&Box::pin(Pool::connect(endpoints, &load)).await?, &load);
-        let run: LocalBoxFuture<'_, _> = match self {
-            OperationArgs::Put(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Load(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Range(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Txn(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::TxnMixed(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Stm(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Watch(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::WatchGet(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::WatchLatency(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Lease(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Kubernetes(args) => Box::pin(args.run(pool, load)),
-            OperationArgs::Login(_) => Box::pin(login::run(pool, load)),
-            OperationArgs::Mvcc(_) | OperationArgs::Suite(_) => bail!("this benchmark uses no endpoints: remove --vs"),
-        };
-        run.await
     }
 }

@@ -13,7 +13,7 @@ use quorate_proto::{
     v3lockpb::{LockRequest, UnlockRequest},
 };
 
-use super::{events::WatchStream, method, pool::Pool, requests, wire::Failure};
+use super::{events::WatchStream, failure::Failure, method, pool::Pool, requests};
 
 const NAME: &str = "stmlock";
 const TTL_SECONDS: i64 = 60;

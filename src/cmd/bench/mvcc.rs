@@ -14,7 +14,7 @@ use super::{
     tally::Tally,
     usage::{Usage, own_cpu},
 };
-use crate::cmd::support::coordination::Signals;
+use crate::cmd::support::signals::Signals;
 use quorate_core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.

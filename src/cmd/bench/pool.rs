@@ -7,10 +7,11 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{MemberListRequest, MemberListResponse, StatusRequest, StatusResponse};
 
 use super::{
+    failure::Failure,
     flags::Load,
     method,
     token::Token,
-    wire::{Caller, Endpoint, Failure, Link, frame},
+    wire::{Caller, Endpoint, Link, frame},
 };
 
 pub struct Pool {
@@ -69,9 +70,12 @@ impl Pool {
         for endpoint in endpoints.iter().cycle().take(connections) {
             links.push(Link::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?);
         }
-        let pool = Pool { links, token: load.user.as_ref().map(|user| Rc::new(Token::new(user))), timeout: load.timeout };
+        let pool = Pool { links, token: load.user.as_ref().map(|user| Rc::new(Token::new(frame(user)))), timeout: load.timeout };
         if let Some(token) = &pool.token {
-            token.renew(None, &mut pool.caller(0, method::AUTHENTICATE)).await.context("cannot log in")?;
+            token
+                .renew(None, async |login| pool.caller(0, method::AUTHENTICATE).authenticate(login).await)
+                .await
+                .context("cannot log in")?;
         }
         Ok(pool)
     }

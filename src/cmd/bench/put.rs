@@ -1,22 +1,19 @@
 //! `put` and `load`: one put in each request, always with the same value.
 
-use std::time::{Duration, Instant};
-
-use anyhow::Context;
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, PutRequest, StatusRequest, StatusResponse};
+use quorate_proto::etcdserverpb::PutRequest;
 
 use super::{
     compactor::CompactArgs,
     driver::{Operation, measure},
     flags::{KeyArgs, Load, SizeArgs, check_sizes},
+    hash_check::HashCheck,
     keys::{KeySpace, Order, Template, random_value},
     method,
     pace::Ticket,
     pool::Pool,
     report::Report,
 };
-use crate::cmd::support::gotext::{format_duration, human_bytes};
 
 /// Put one key in each request
 #[derive(clap::Args, Clone, Debug)]
@@ -86,34 +83,5 @@ impl Operation for Puts {
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {
         let number = self.order.number(ticket.step, self.space);
         self.template.fill(|key| self.space.write(number, key))
-    }
-}
-
-/// The result of `--check-hashkv`.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
-pub struct HashCheck {
-    hash: u32,
-    endpoint: String,
-    seconds: f64,
-    db_bytes: u64,
-}
-
-impl HashCheck {
-    async fn measure(pool: &Pool) -> anyhow::Result<HashCheck> {
-        let endpoint = pool.endpoints()[0].to_string();
-        let started = Instant::now();
-        let hashed: HashKvResponse =
-            pool.call(0, method::HASH_KV, &HashKvRequest::default()).await.context("cannot get the hash")?;
-        let seconds = started.elapsed().as_secs_f64();
-        let status: StatusResponse = pool.call(0, method::STATUS, &StatusRequest {}).await.context("cannot get the status")?;
-        Ok(HashCheck { hash: hashed.hash, endpoint, seconds, db_bytes: status.db_size as u64 })
-    }
-
-    pub fn text(&self) -> String {
-        let HashCheck { hash, endpoint, .. } = self;
-        let (took, size) = (format_duration(Duration::from_secs_f64(self.seconds)), human_bytes(self.db_bytes));
-        format!(
-            "HashKV Summary:\n\tHashKV: {hash}\n\tEndpoint: {endpoint}\n\tTime taken to get hashkv: {took}\n\tDB size: {size}\n"
-        )
     }
 }

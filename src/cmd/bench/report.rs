@@ -5,42 +5,13 @@ use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 use serde::Serialize;
 
 use super::{
-    driver::Run,
+    figures::{Figures, LatencyUs, line, rounded},
     flags::Load,
+    hash_check::HashCheck,
     pool::Pool,
-    put::HashCheck,
-    tally::{Detail, Tally},
+    tally::{Detail, Run, Tally},
     usage::Usage,
 };
-
-/// Rounds to `digits` decimals.
-pub fn rounded(x: f64, digits: i32) -> f64 {
-    let scale = 10f64.powi(digits);
-    (x * scale).round() / scale
-}
-
-/// In microseconds, with one decimal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct LatencyUs {
-    pub p50: f64,
-    pub p90: f64,
-    pub p99: f64,
-    pub p999: f64,
-    pub max: f64,
-    pub mean: f64,
-}
-
-/// The results for one kind of request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Figures {
-    /// Successful and failed requests.
-    pub requests: u64,
-    pub errors: u64,
-    pub seconds: f64,
-    /// Successful requests only.
-    pub requests_per_second: f64,
-    pub latency_us: LatencyUs,
-}
 
 /// The results of one phase of a run, or of one kind of request in a mix.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -234,32 +205,10 @@ impl Report {
     }
 }
 
-impl Figures {
-    fn write(&self, title: &str, unit: &str, out: &mut String) {
-        writeln!(out, "\n{title}:").expect("a string takes all");
-        line(out, "Total", &format!("{} {unit} in {:.4} s, {} failed", self.requests, self.seconds, self.errors));
-        let unit = unit[..1].to_uppercase() + &unit[1..];
-        line(out, &format!("{unit}/sec"), &format!("{:.1}", self.requests_per_second));
-        line(out, "Latency (µs)", &self.latency_us.text());
-    }
-}
-
-impl LatencyUs {
-    fn text(&self) -> String {
-        let LatencyUs { p50, p90, p99, p999, max, mean } = self;
-        format!("p50 {p50:.1}, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}, mean {mean:.1}")
-    }
-}
-
-/// Writes one aligned `name: text` line.
-fn line(out: &mut String, name: &str, text: &str) {
-    writeln!(out, "  {:<15}{text}", format!("{name}:")).expect("a string takes all");
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::bench::{tally::ERROR_TEXTS_MAX, wire::Failure};
+    use crate::cmd::bench::{failure::Failure, tally::ERROR_TEXTS_MAX};
 
     fn status(message: &str) -> Failure {
         Failure::Status { code: 14, message: message.to_owned() }

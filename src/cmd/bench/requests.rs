@@ -8,7 +8,7 @@ use quorate_proto::etcdserverpb::{
     response_op::Response,
 };
 
-use super::{method, pool::Pool, wire::Failure};
+use super::{failure::Failure, method, pool::Pool};
 use crate::cmd::support::key::open_range;
 
 /// Keys in a page when Kubernetes fills its watch cache.

@@ -9,6 +9,7 @@ use rand::{SeedableRng, rngs::SmallRng, seq::index::sample};
 
 use super::{
     driver::measure_steps,
+    failure::Failure,
     flags::{Load, check, check_sizes},
     keys::{draw, random_value},
     method,
@@ -17,7 +18,6 @@ use super::{
     pool::Pool,
     report::Report,
     requests,
-    wire::Failure,
 };
 
 const KEY_BYTES: usize = 16;

@@ -9,10 +9,11 @@ use std::{
 use hdrhistogram::Histogram;
 
 use super::{
-    report::{Figures, LatencyUs, rounded},
+    failure::Failure,
+    figures::{Figures, LatencyUs, rounded},
     timeline::{Slot, Timeline},
-    wire::Failure,
 };
+use futures_util::stream::StreamExt;
 
 /// Longest recorded latency. Longer ones count as this.
 const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;
@@ -176,4 +177,16 @@ impl Tally {
             mean: rounded(self.latencies.mean() / 1e3, 1),
         }
     }
+}
+
+/// The result of a run.
+#[derive(Default)]
+pub struct Run {
+    pub tally: Tally,
+    /// Open loop: how late each request was sent.
+    pub sent_late: Option<Tally>,
+    pub unsent: u64,
+    /// The user has interrupted the run.
+    pub interrupted: bool,
+    pub elapsed: Duration,
 }

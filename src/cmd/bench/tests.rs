@@ -34,7 +34,7 @@ use tokio_stream::{Stream, StreamExt};
 use tonic::{Request, Response, Status, Streaming, body::Body};
 use tower_service::Service;
 
-use super::{Cli, report::Report, verdict, versus};
+use super::{Cli, operation::Benchmark, report::Report, verdict, versus};
 
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -225,9 +225,9 @@ impl Watch for Fake {
     }
 }
 
-fn cli(address: SocketAddr, words: &str) -> Cli {
+fn cli(address: SocketAddr, words: &str) -> Benchmark {
     let endpoints = format!("--endpoints={address}");
-    Cli::try_parse_from(["bench", &endpoints].into_iter().chain(words.split_whitespace())).unwrap()
+    Benchmark::try_parse_from(["bench", &endpoints].into_iter().chain(words.split_whitespace())).unwrap()
 }
 
 async fn bench(address: SocketAddr, words: &str) -> anyhow::Result<Report> {
@@ -335,7 +335,8 @@ async fn a_comparison_alternates_between_both_servers() {
     let (address_a, address_b) = (a.serve().await, b.serve().await);
     let words =
         format!("range k --consistency=s --total=20 --rounds=3 --pause=0 --vs={address_b} --server-pid={}", std::process::id());
-    let comparison = versus::compare(&cli(address_a, &words)).await.unwrap();
+    let cli = cli(address_a, &words);
+    let comparison = versus::compare(&cli.shared, &cli.operation).await.unwrap();
     for side in [&a, &b] {
         assert_eq!(side.serializable_reads.load(Ordering::Relaxed), 60);
     }

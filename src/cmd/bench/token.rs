@@ -4,10 +4,9 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use http::HeaderValue;
-use quorate_proto::etcdserverpb::AuthenticateRequest;
 use tokio::sync::Mutex;
 
-use super::wire::{Caller, Failure, frame};
+use super::failure::Failure;
 
 /// Refusals after which a request may succeed with a new token.
 const REFUSALS: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
@@ -19,8 +18,9 @@ pub struct Token {
 }
 
 impl Token {
-    pub fn new(login: &AuthenticateRequest) -> Token {
-        Token { login: frame(login), current: RefCell::default(), renewing: Mutex::default() }
+    /// `login` is the framed request that logs in.
+    pub fn new(login: Bytes) -> Token {
+        Token { login, current: RefCell::default(), renewing: Mutex::default() }
     }
 
     /// Returns the token. There is none while authentication is disabled.
@@ -34,12 +34,16 @@ impl Token {
     }
 
     /// Logs in, unless another client has already replaced the `refused` token.
-    pub async fn renew(&self, refused: Option<HeaderValue>, caller: &mut Caller) -> Result<(), Failure> {
+    pub async fn renew(
+        &self,
+        refused: Option<HeaderValue>,
+        log_in: impl AsyncFnOnce(Bytes) -> Result<String, Failure>,
+    ) -> Result<(), Failure> {
         let _renewing = self.renewing.lock().await;
         if self.current() != refused {
             return Ok(());
         }
-        let token = match caller.authenticate(self.login.clone()).await {
+        let token = match log_in(self.login.clone()).await {
             Err(Failure::Status { message, .. }) if message == "etcdserver: authentication is not enabled" => None,
             token => Some(token?.parse().map_err(|_| Failure::Protocol("a token that cannot be sent".to_owned()))?),
         };

@@ -7,7 +7,11 @@ use std::{fs, time::Duration};
 
 use anyhow::Context;
 
-use super::{flags::Load, metrics, pool::Pool};
+use super::{
+    flags::Load,
+    metrics::{self, ServerUsage},
+    pool::Pool,
+};
 
 /// What a run has used.
 #[derive(Clone, Debug, Default)]
@@ -17,13 +21,6 @@ pub struct Usage {
     pub server: Option<ServerUsage>,
     /// Why the metrics of the servers could not be read.
     pub not_measured: Option<String>,
-}
-
-/// Processor time and resident memory of one or more server processes together.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ServerUsage {
-    pub cpu: Duration,
-    pub memory_bytes: u64,
 }
 
 /// Measures this process and the servers: by their process ids if given, or else by their metrics.

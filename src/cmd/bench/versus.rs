@@ -8,11 +8,8 @@ use std::fmt::Write as _;
 use anyhow::bail;
 use serde::Serialize;
 
-use super::{
-    Cli,
-    report::{Report, rounded},
-};
-use crate::cmd::support::coordination::Signals;
+use super::{figures::rounded, flags::Shared, operation::OperationArgs, report::Report};
+use crate::cmd::support::signals::Signals;
 
 /// The results of both sides and their ratios.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -64,8 +61,7 @@ pub struct Ratios {
 ///
 /// # Errors
 /// A failed round, or an interrupt before both sides had a complete round.
-pub async fn compare(cli: &Cli) -> anyhow::Result<Comparison> {
-    let shared = &cli.shared;
+pub async fn compare(shared: &Shared, operation: &OperationArgs) -> anyhow::Result<Comparison> {
     let others = shared.vs_endpoints()?;
     let (mut a, mut b) = (Vec::new(), Vec::new());
     'rounds: for round in 0..shared.rounds {
@@ -80,11 +76,11 @@ pub async fn compare(cli: &Cli) -> anyhow::Result<Comparison> {
                     Ok(()) = Signals::next() => break 'rounds,
                 }
             }
-            let mut load = shared.load(pids, cli.operation.total_default())?;
+            let mut load = shared.load(pids, operation.total_default())?;
             // Each round has another seed, the same on both sides.
             load.seed = load.seed.wrapping_add(u64::from(round));
             let title = format!("{name} {}/{}", round + 1, shared.rounds);
-            let run = cli.operation.round(endpoints, load, &title).await?;
+            let run = operation.round(endpoints, load, &title).await?;
             if run.interrupted {
                 break 'rounds;
             }

@@ -24,16 +24,17 @@ use prost::{
 use quorate_proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion};
 
 use super::{
-    driver::{Operation, Run, drive},
+    driver::{Operation, drive},
+    failure::Failure,
     flags::{Load, check, check_rate, check_sizes},
     keys::{KeySpace, Order, Template, random_value},
     method,
     pace::Ticket,
     pool::Pool,
     report::{Part, Report},
-    tally::Tally,
+    tally::{Run, Tally},
     usage::Meter,
-    wire::{Failure, Incoming, Outgoing, frame},
+    wire::{Incoming, Outgoing, frame},
 };
 
 /// Size of the timestamp at the start of each value, in nanoseconds since the start of the run.

@@ -7,18 +7,19 @@ use futures_util::{TryStreamExt, stream::FuturesUnordered};
 use quorate_proto::etcdserverpb::{PutRequest, PutResponse, RangeRequest, WatchCreateRequest};
 
 use super::{
-    driver::Run,
     events::WatchStream,
+    failure::Failure,
     flags::{Load, check},
     method,
     pool::Pool,
     report::Report,
     requests,
+    tally::Run,
     usage::Meter,
     watch::STREAMS_MAX,
-    wire::{Failure, frame},
+    wire::frame,
 };
-use crate::cmd::support::coordination::Signals;
+use crate::cmd::support::signals::Signals;
 
 const WATCHED_KEY: &str = "watchkey";
 /// Limit of watchers and of events, for typing errors.

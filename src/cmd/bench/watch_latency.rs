@@ -6,6 +6,7 @@ use quorate_proto::etcdserverpb::{PutRequest, PutResponse, WatchCreateRequest};
 use super::{
     driver::drive_steps,
     events::{Delays, WatchStream},
+    failure::Failure,
     flags::{Load, check, check_rate, check_sizes},
     keys::random_value,
     method,
@@ -14,7 +15,6 @@ use super::{
     requests,
     usage::Meter,
     watch::{STREAMS_MAX, WATCHERS_PER_STREAM_MAX},
-    wire::Failure,
 };
 
 const RATE_DEFAULT: f64 = 100.0;

@@ -35,8 +35,7 @@ use tokio::{
     time::{Instant, Sleep},
 };
 
-use super::{method, token::Token};
-use crate::cmd::support::rpc_error;
+use super::{failure::Failure, method, token::Token};
 use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
@@ -91,43 +90,6 @@ impl Endpoint {
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.authority)
-    }
-}
-
-/// Why a request failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
-    /// The server answered with a gRPC status other than OK.
-    #[error("{}: {message}", code_name(*.code))]
-    Status { code: u16, message: String },
-    /// No complete response within the time limit.
-    #[error("no answer within {0:?}")]
-    Timeout(Duration),
-    /// The server reset this stream.
-    #[error("the server reset the stream: {0}")]
-    Reset(h2::Reason),
-    /// The response is not valid gRPC.
-    #[error("not a gRPC answer: {0}")]
-    Protocol(String),
-    /// An event that a put must have caused has not arrived.
-    #[error("the event of a put was not received")]
-    Missing,
-    /// The connection is lost, so every later request on it fails too.
-    #[error("connection to {endpoint} lost: {reason}")]
-    Lost { endpoint: String, reason: String },
-    /// Any other failure, with its complete text.
-    #[error("{0}")]
-    Other(String),
-}
-
-impl Failure {
-    /// Returns the text that etcd's client has for this failure.
-    pub fn etcd_text(&self) -> String {
-        match self {
-            Self::Status { code, message } => rpc_error::text(&tonic::Status::new(i32::from(*code).into(), message)),
-            Self::Timeout(_) => "context deadline exceeded".to_owned(),
-            other => other.to_string(),
-        }
     }
 }
 
@@ -233,7 +195,7 @@ impl Caller {
         let used = token.current();
         match self.send(self.head(), framed.clone(), answer.as_deref_mut()).await {
             Err(failure) if Token::is_refused(&failure) => {
-                Box::pin(token.renew(used, self)).await?;
+                Box::pin(token.renew(used, async |login| self.authenticate(login).await)).await?;
                 self.send(self.head(), framed, answer).await
             }
             outcome => outcome,
@@ -361,30 +323,6 @@ fn status(headers: &HeaderMap) -> Result<(), Failure> {
     };
     let message = headers.get("grpc-message").map(header::HeaderValue::as_bytes).unwrap_or_default();
     Err(Failure::Status { code, message: percent_encoding::percent_decode(message).decode_utf8_lossy().into_owned() })
-}
-
-/// The name of a gRPC status code, as the specification spells it.
-fn code_name(code: u16) -> &'static str {
-    const NAMES: [&str; 17] = [
-        "OK",
-        "CANCELLED",
-        "UNKNOWN",
-        "INVALID_ARGUMENT",
-        "DEADLINE_EXCEEDED",
-        "NOT_FOUND",
-        "ALREADY_EXISTS",
-        "PERMISSION_DENIED",
-        "RESOURCE_EXHAUSTED",
-        "FAILED_PRECONDITION",
-        "ABORTED",
-        "OUT_OF_RANGE",
-        "UNIMPLEMENTED",
-        "INTERNAL",
-        "UNAVAILABLE",
-        "DATA_LOSS",
-        "UNAUTHENTICATED",
-    ];
-    NAMES.get(usize::from(code)).copied().unwrap_or("unknown code")
 }
 
 /// The sending half of a stream. Dropping both halves cancels the stream.

@@ -5,7 +5,6 @@ use std::{fmt::Write, path::PathBuf, process::ExitCode};
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
-use super::Format;
 use crate::cmd::support::{
     error::CliError,
     output::{self, Layout, Output},
@@ -159,4 +158,11 @@ fn to_json(report: &Report, now: i64) -> Value {
         })
         .collect();
     json!({"ok": report.is_ok(), "certificates": certificates, "expiries": expiries, "findings": findings})
+}
+
+/// Output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Simple,
+    Json,
 }

@@ -4,7 +4,7 @@ mod check;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 
 use super::support::error::CliError;
 
@@ -22,13 +22,6 @@ pub struct Cli {
 #[derive(Subcommand, Debug)]
 enum Verb {
     Check(check::Args),
-}
-
-/// Output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Format {
-    Simple,
-    Json,
 }
 
 impl Cli {

@@ -1,7 +1,7 @@
 //! Finds the words that can complete a command line.
 
 use crate::cmd::{
-    Personality, help,
+    help,
     support::{
         args::{
             command_line::{self, Line},
@@ -11,6 +11,7 @@ use crate::cmd::{
         error::CliError,
         gotext::Hex16,
         keys::children::Children,
+        personality::Personality,
     },
 };
 use clap::{Arg, Command};
@@ -54,7 +55,7 @@ pub fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
     }
     match operand(&line.path, line.args.len()) {
         Some(operand) if !command.has_subcommands() => Candidates::Live(operand, line),
-        _ if line.path == ["completion"] => known(super::SHELLS.map(|shell| shell.name.to_owned()).into()),
+        _ if line.path == ["completion"] => known(super::shells::SHELLS.map(|shell| shell.name.to_owned()).into()),
         _ => known(subcommands(command)),
     }
 }

@@ -4,6 +4,9 @@
 //! and get one candidate per line. Without candidates, the shell completes file names.
 
 pub mod candidates;
+mod shells;
+
+pub use shells::SHELLS;
 
 use super::support::{
     args::{
@@ -20,20 +23,6 @@ use std::{env, ffi::OsString};
 
 /// The hidden command that the scripts run.
 pub const REQUEST: &str = "__complete";
-
-/// A shell with its script.
-pub struct Shell {
-    name: &'static str,
-    pub file: &'static str,
-    pub script: &'static str,
-}
-
-pub const SHELLS: [Shell; 4] = [
-    Shell { name: "bash", file: "quorate.bash", script: include_str!("script.bash") },
-    Shell { name: "zsh", file: "_quorate", script: include_str!("script.zsh") },
-    Shell { name: "fish", file: "quorate.fish", script: include_str!("script.fish") },
-    Shell { name: "powershell", file: "quorate.ps1", script: include_str!("script.ps1") },
-];
 
 /// Print the completion script of a shell
 #[derive(Clone, Debug, clap::Args)]
@@ -76,7 +65,7 @@ fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, 
     if global.asks_for_password() {
         return Ok(Vec::new());
     }
-    let runtime = super::runtime()?;
+    let runtime = super::support::runtime::runtime()?;
     let names = runtime.block_on(async {
         client::discover_endpoints(&mut global).await?;
         Ok(candidates::look_up(&Client::new(&global)?, operand, b"", word).await)

@@ -3,9 +3,9 @@
 //! A snapshot is ordered by revision. So the names are sorted in memory, and the values wait in a
 //! temporary file.
 
-use crate::cmd::{
-    snapshot::failure,
-    support::error::{CliError, Kind},
+use crate::cmd::support::{
+    backup::failure,
+    error::{CliError, Kind},
 };
 use bytes::Bytes;
 use prost::Message;

@@ -1,6 +1,6 @@
 //! `discovery delete`.
 
-use super::{TokenArg, TokenSession};
+use super::token::{TokenArg, TokenSession};
 use crate::cmd::support::{client::Retry, context::Context, error::CliError, output};
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response};

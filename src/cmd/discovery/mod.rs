@@ -6,14 +6,9 @@
 mod delete;
 mod new;
 mod show;
+mod token;
 
-use super::support::{
-    context::{Context, Session},
-    error::{CliError, Kind},
-    key,
-};
-use quorate_core::startup::discovery::registry;
-use std::ffi::OsString;
+use super::support::{context::Context, error::CliError};
 
 /// Create, inspect and delete tokens by which the members of a new cluster find each other
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -31,40 +26,4 @@ impl Verb {
             Self::Delete(args) => args.run(context).await,
         }
     }
-}
-
-/// The argument of the verbs about one token.
-#[derive(Clone, Debug, clap::Args)]
-struct TokenArg {
-    /// Token of the cluster
-    #[arg(value_name = "TOKEN", num_args = 0..)]
-    args: Vec<OsString>,
-}
-
-/// A token, and the client of its discovery service.
-struct TokenSession {
-    token: String,
-    session: Session,
-}
-
-impl TokenArg {
-    fn open(&self, context: &Context) -> Result<TokenSession, CliError> {
-        let [token] = &self.args[..] else { return Err(CliError::bad_args("discovery token is not provided")) };
-        let token = check_token(key::text(token))?;
-        Ok(TokenSession { token, session: context.session()? })
-    }
-}
-
-impl TokenSession {
-    /// The error for a token that does not exist.
-    fn unknown(&self) -> CliError {
-        CliError::new(Kind::General, format!("there is no discovery token {}", self.token))
-    }
-}
-
-fn check_token(token: String) -> Result<String, CliError> {
-    if registry::is_token(&token) {
-        return Ok(token);
-    }
-    Err(CliError::bad_args(format!("{token:?} cannot be a discovery token")).hint("Choose letters, digits and dashes"))
 }

@@ -1,6 +1,6 @@
 //! `discovery new`.
 
-use super::check_token;
+use super::token::check_token;
 use crate::cmd::support::{
     client::Retry,
     context::Context,

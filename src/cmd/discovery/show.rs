@@ -1,6 +1,6 @@
 //! `discovery show`.
 
-use super::{TokenArg, TokenSession};
+use super::token::{TokenArg, TokenSession};
 use crate::cmd::support::{
     client::Retry,
     context::Context,

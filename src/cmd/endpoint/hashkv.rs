@@ -1,9 +1,9 @@
 //! `endpoint hashkv`.
 
-use super::endpoints;
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, Retry},
+    cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, note},
     gotext::{NumberError, parse_int},

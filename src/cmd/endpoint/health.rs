@@ -1,12 +1,12 @@
 //! `endpoint health`: checks a linearizable read through each endpoint, and that no alarm is
 //! raised.
 
-use super::endpoints;
 use crate::cmd::{
     alarm::alarms,
     support::{
         args::unused_args::UnusedArgs,
         client::{Client, Retry},
+        cluster::endpoints::endpoints,
         context::Context,
         error::{CliError, Kind},
         gotext::format_duration,

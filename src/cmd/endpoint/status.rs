@@ -1,9 +1,9 @@
 //! `endpoint status`.
 
-use super::endpoints;
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, Retry},
+    cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
     output::Reply,

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::cmd::{
-    snapshot::failure,
-    support::error::{CliError, Kind, note},
+use crate::cmd::support::{
+    backup::failure,
+    error::{CliError, Kind, note},
 };
 use quorate_core::offline::backup::{VersionChange, set_storage_version};
 

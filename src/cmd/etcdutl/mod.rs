@@ -1,4 +1,4 @@
-//! `etcdutl`: the commands for snapshot files, under the names that they have in etcd.
+//! `etcdutl`: the commands for backup files, under the names that they have in etcd.
 
 mod migrate;
 
@@ -44,7 +44,7 @@ enum Verb {
     Snapshot(Snapshot),
     Hashkv(hashkv::Args),
     Defrag(defrag::Offline),
-    Migrate(storage_version::Args),
+    Migrate(migrate::Args),
     #[command(override_usage = "etcdutl completion <shell>")]
     Completion(completion::Args),
     /// Print the version

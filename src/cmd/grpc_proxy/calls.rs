@@ -11,7 +11,9 @@ use tonic::{
 };
 
 use super::{
-    Proxy, kv, registry,
+    kv,
+    proxy::Proxy,
+    registry,
     upstream::{for_client, only_message},
     watch,
     wire::{Call, Responses, Unchanged},

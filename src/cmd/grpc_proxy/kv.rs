@@ -9,8 +9,8 @@ use quorate_proto::etcdserverpb::{
 use tonic::Status;
 
 use super::{
-    Proxy,
     cache::{Keys, Lookup},
+    proxy::Proxy,
     wire::{Call, decode, encode},
 };
 

@@ -16,6 +16,7 @@ mod flags;
 mod kv;
 mod namespace;
 mod pages;
+mod proxy;
 mod registry;
 mod server;
 mod upstream;
@@ -36,6 +37,7 @@ use super::support::{
     proxy::{endpoints::file, listener::Listener, process},
 };
 use flags::Flags;
+use proxy::Proxy;
 use quorate_core::config::LogLevel;
 use server::{Port, Services};
 
@@ -45,17 +47,6 @@ use server::{Port, Services};
 pub enum Cli {
     /// Start the proxy
     Start(Flags),
-}
-
-/// What all calls share.
-struct Proxy {
-    flags: Flags,
-    upstream: upstream::Upstream,
-    namespace: namespace::Namespace,
-    cache: Mutex<cache::Cache>,
-    feeds: Arc<watch::Feeds>,
-    /// The highest revision in a response so far, if reads are ordered.
-    revision: AtomicI64,
 }
 
 impl Cli {

@@ -6,7 +6,7 @@ use serde_json::json;
 use tonic::{Code, body::Body};
 
 use super::{
-    Proxy,
+    proxy::Proxy,
     wire::{Call, RANGE, encode},
 };
 use crate::cmd::support::{client::fetch_page, proxy::endpoints::DIAL_TIMEOUT};

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::{
-    Proxy,
+    proxy::Proxy,
     wire::{Call, RANGE, decode, encode},
 };
 use crate::cmd::support::{key::prefix_end, proxy::endpoints::DIAL_TIMEOUT};

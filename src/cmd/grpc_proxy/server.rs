@@ -12,7 +12,7 @@ use hyper_util::{
 };
 use tonic::body::Body;
 
-use super::{Proxy, calls, pages};
+use super::{calls, pages, proxy::Proxy};
 use crate::cmd::support::proxy::listener::Listener;
 use quorate_core::security::tls::{
     ServerTls, Socket, Stream,

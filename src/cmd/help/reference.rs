@@ -1,6 +1,6 @@
 //! Writes `docs/cli.md` from the topics and the definitions of the commands.
 
-use super::{TOPICS, closing_text};
+use super::{examples::closing_text, topics::TOPICS};
 use clap::{Arg, Command};
 
 /// Returns the page. `root` must have been built.

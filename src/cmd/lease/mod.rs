@@ -1,15 +1,15 @@
 //! `lease`: grants, renews, lists and revokes leases.
 
 mod grant;
+mod id;
 mod keep_alive;
 mod list;
 mod revoke;
 mod timetolive;
 
-pub use keep_alive::renew_until_expired;
+pub use super::support::lease_renewal::renew_until_expired;
 
-use super::support::{context::Context, error::CliError, gotext::parse_int, key};
-use std::ffi::OsStr;
+use super::support::{context::Context, error::CliError};
 
 /// Grant, renew, list and revoke leases
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -31,9 +31,4 @@ impl Verb {
             Self::KeepAlive(args) => args.run(context).await,
         }
     }
-}
-
-/// Parses a lease id in hexadecimal.
-fn lease_id(arg: &OsStr) -> Result<i64, CliError> {
-    parse_int(&key::text(arg), 16).map_err(|error| CliError::bad_args(format!("bad lease ID arg ({error}), expecting ID in Hex")))
 }

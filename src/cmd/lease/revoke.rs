@@ -1,6 +1,6 @@
 //! `lease revoke`.
 
-use super::lease_id;
+use super::id::lease_id;
 use crate::cmd::support::{client::Retry, context::Context, error::CliError, output::Reply};
 use quorate_proto::etcdserverpb::LeaseRevokeRequest;
 use std::ffi::OsString;

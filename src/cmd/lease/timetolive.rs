@@ -1,6 +1,6 @@
 //! `lease timetolive`.
 
-use super::lease_id;
+use super::id::lease_id;
 use crate::cmd::support::{
     client::Retry,
     context::Context,

@@ -16,6 +16,7 @@ mod add;
 mod describe;
 mod failures;
 mod guided;
+mod id;
 mod list;
 mod peer_urls;
 mod plan;
@@ -26,14 +27,11 @@ mod replace;
 mod update;
 
 use super::support::{
-    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
-    gotext::parse_uint,
-    key,
     output::PlanStep,
 };
-use std::ffi::OsString;
+use id::unknown_id;
 
 /// List and change the members of the cluster
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -77,23 +75,4 @@ pub async fn move_leader_plan(context: &Context, to: u64) -> Result<PlanStep, Cl
     let text = format!("move leadership from {from} to {}{state}", member.title());
     let votes = describe::votes(view.tally());
     Ok(PlanStep { step: "move-leader", text, before: votes, after: votes })
-}
-
-/// The one argument of most subcommands: a member id in hexadecimal.
-fn member_id(args: &[OsString]) -> Result<u64, CliError> {
-    let [id] = args else { return Err(CliError::bad_args("member ID is not provided")) };
-    parse_uint(&key::text(id), 16)
-        .map_err(|error| CliError::bad_args(format!("bad member ID arg ({error}), expecting ID in Hex")))
-}
-
-/// The error for a name that several members have.
-fn ambiguous_name(view: &View, name: &str) -> CliError {
-    let ids = view.members.iter().filter(|member| member.name == name).map(|member| format!("{:x}", member.id));
-    let error = CliError::new(Kind::General, format!("several members are called {name}"));
-    error.hint(format!("Give the id of one: {}", ids.collect::<Vec<_>>().join(", ")))
-}
-
-/// The error for an id that no member has.
-fn unknown_id(id: u64) -> CliError {
-    CliError::new(Kind::General, format!("no member has the id {id:x}"))
 }

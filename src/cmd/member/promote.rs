@@ -1,6 +1,6 @@
 //! `member promote`.
 
-use super::{describe, guided, member_id};
+use super::{describe, guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
     client::Retry,
@@ -43,7 +43,7 @@ async fn describe(context: &Context, id: u64) -> Result<(), CliError> {
     let output = context.output()?;
     guided::check_format(output.format(), true)?;
     let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
-    let Some(member) = view.get(id) else { return Err(super::unknown_id(id)) };
+    let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
     if !member.is_learner {
         return Err(CliError::new(Kind::General, format!("member {} votes already", member.title())));
     }

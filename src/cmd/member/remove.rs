@@ -5,19 +5,17 @@
 //!   if there would be none. It moves leadership away from the member. A member that is already
 //!   removed is no error.
 
-use super::{guided, member_id, plan::Goal};
-use crate::cmd::{
-    Personality,
-    support::{
-        args::extensions,
-        client::Retry,
-        cluster::view::{Found, View},
-        context::Context,
-        error::{CliError, Kind, note},
-        gotext::parse_duration,
-        key,
-        output::Reply,
-    },
+use super::{guided, id::member_id, plan::Goal};
+use crate::cmd::support::{
+    args::extensions,
+    client::Retry,
+    cluster::view::{Found, View},
+    context::Context,
+    error::{CliError, Kind, note},
+    gotext::parse_duration,
+    key,
+    output::Reply,
+    personality::Personality,
 };
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use std::{ffi::OsString, time::Duration};
@@ -77,7 +75,7 @@ async fn plain(context: &Context, id: u64) -> Result<(), CliError> {
 fn target(view: &View, who: &str) -> Result<u64, CliError> {
     match view.find(who) {
         Found::One(id) => Ok(id),
-        Found::Several => Err(super::ambiguous_name(view, who)),
+        Found::Several => Err(super::id::ambiguous_name(view, who)),
         Found::Missing => match u64::from_str_radix(who, 16) {
             Ok(id) if who.len() >= ID_DIGITS_MIN => {
                 note(format_args!("no member has the id {who}: it was already removed"));

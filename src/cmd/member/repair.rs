@@ -1,15 +1,14 @@
 //! `member repair`: asks a member to replace its data by that of the others, and waits for it.
 
-use super::{ambiguous_name, guided};
+use super::{guided, id::ambiguous_name};
 use crate::cmd::{
     alarm::alarms,
     support::{
-        client::{Client, Retry},
+        client::{Client, Retry, own_call_error},
         cluster::{status::StatusCollector, view::Found},
         context::Context,
         error::{CliError, Kind, note},
         output,
-        own_calls::own_call_error,
     },
 };
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};

@@ -67,7 +67,7 @@ impl Args {
 fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, CliError> {
     let id = match view.find(old) {
         Found::One(id) => id,
-        Found::Several => return Err(super::ambiguous_name(view, old)),
+        Found::Several => return Err(super::id::ambiguous_name(view, old)),
         Found::Missing => {
             let goal =
                 resume_replacement(view, old, new, was_removed).map_err(|refusal| failures::explain_refusal(view, &refusal))?;

@@ -1,6 +1,6 @@
 //! `member update`.
 
-use super::{describe, guided, member_id, peer_urls::peer_urls};
+use super::{describe, guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     client::Retry,
@@ -49,7 +49,7 @@ async fn describe(context: &Context, id: u64, mut urls: Vec<String>) -> Result<(
     let output = context.output()?;
     guided::check_format(output.format(), true)?;
     let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
-    let Some(member) = view.get(id) else { return Err(super::unknown_id(id)) };
+    let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
     let others = view.members.iter().filter(|other| other.id != id);
     for other in others {
         if let Some(url) = other.peer_urls.iter().find(|url| urls.contains(url)) {

@@ -3,8 +3,9 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    snapshot::{NewMember, failure, one_path, save},
+    snapshot::{NewMember, save},
     support::{
+        backup::{failure, one_path},
         context::Context,
         error::{CliError, note},
     },

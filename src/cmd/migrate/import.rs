@@ -3,8 +3,8 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    snapshot::{one_path, restore::Target},
-    support::{error::CliError, output::Output},
+    snapshot::restore::Target,
+    support::{backup::one_path, error::CliError, output::Output},
 };
 use quorate_core::offline::{backup::Source, recovery::DataPaths};
 

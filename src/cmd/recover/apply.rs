@@ -4,7 +4,11 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::ArgAction;
 
-use super::{Format, failure, json, print, text};
+use super::{
+    json,
+    report::{Format, failure, print},
+    text,
+};
 use crate::cmd::{
     serve::initial_cluster,
     support::{

@@ -9,17 +9,14 @@
 mod apply;
 mod json;
 mod plan;
+mod report;
 mod text;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 
-use super::support::{
-    error::{CliError, Kind},
-    output,
-};
-use quorate_core::offline::recovery::RecoveryError;
+use super::support::error::CliError;
 
 /// Recover a cluster that has lost its quorum, from the data directories that are left
 ///
@@ -56,13 +53,6 @@ enum Verb {
     Apply(apply::Args),
 }
 
-/// Output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Format {
-    Simple,
-    Json,
-}
-
 impl Cli {
     /// # Errors
     /// Those of the subcommand.
@@ -72,13 +62,4 @@ impl Cli {
             Verb::Apply(args) => args.run(),
         }
     }
-}
-
-/// The texts of these errors include their causes.
-fn failure(error: RecoveryError) -> CliError {
-    CliError::new(Kind::General, error.to_string())
-}
-
-fn print(text: &str) -> Result<(), CliError> {
-    output::line(text.trim_end())
 }

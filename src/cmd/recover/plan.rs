@@ -3,7 +3,11 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use super::{Format, failure, json, print, text};
+use super::{
+    json,
+    report::{Format, failure, print},
+    text,
+};
 use crate::cmd::support::{
     error::CliError,
     output::{Layout, Output},

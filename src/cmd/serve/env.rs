@@ -9,7 +9,7 @@
 use std::ffi::OsString;
 
 use super::{
-    config::ConfigError,
+    error::ConfigError,
     flags,
     settings::{Settings, Source},
 };

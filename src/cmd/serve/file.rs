@@ -10,7 +10,7 @@ use std::path::Path;
 use serde_norway::Value as Yaml;
 
 use super::{
-    config::ConfigError,
+    error::ConfigError,
     flag::{Flag, Kind, Value},
     flags,
     settings::{Settings, Source},

@@ -1,6 +1,6 @@
 //! `--feature-gates`: etcd's switches for new and optional features.
 
-use super::config::ConfigError;
+use super::error::ConfigError;
 use crate::cmd::support::gotext::parse_bool;
 
 /// How a feature gate is supported here.

@@ -18,6 +18,7 @@
 mod config;
 mod discovery;
 mod env;
+mod error;
 mod file;
 mod flag;
 mod flags;
@@ -118,7 +119,7 @@ fn is_terminal(output: &Output) -> bool {
 }
 
 /// Reads the configuration file, if one is given, or else the environment. Returns warnings.
-fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, config::ConfigError> {
+fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, error::ConfigError> {
     let from_environment = || std::env::vars_os();
     let path = match settings.get(flags::CONFIG_FILE) {
         path if path.is_empty() => from_environment().find(|(name, _)| name == "ETCD_CONFIG_FILE").map(|(_, path)| path),

@@ -8,12 +8,10 @@ use super::{
     flag::{Flag, FlagType, TypedFlag, Value},
     flags, help,
 };
-use crate::cmd::{
-    Personality,
-    support::{
-        args::command_line,
-        error::{CliError, Kind},
-    },
+use crate::cmd::support::{
+    args::command_line,
+    error::{CliError, Kind},
+    personality::Personality,
 };
 
 /// The source of a value.

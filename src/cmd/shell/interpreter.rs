@@ -1,14 +1,14 @@
 //! Runs the statements of the shell.
 
 use super::{
-    invalid,
+    error::invalid,
     jobs::{Job, Jobs, Printer},
     lexer::{self, Token},
     scope::{Scope, is_name_character},
     transaction,
 };
 use crate::cmd::{
-    Cli, Personality, TOOLS, Verb, dispatch, help,
+    Cli, TOOLS, Verb, dispatch, help, print_help,
     support::{
         args::{
             command_line::{self, Line},
@@ -20,6 +20,7 @@ use crate::cmd::{
         gotext::parse_int,
         keys::{progress::until_signal, requests},
         output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
+        personality::Personality,
     },
     try_client,
 };
@@ -125,7 +126,7 @@ impl Interpreter {
             ["\\timing", state @ ("on" | "off")] => self.shows_time = state == "on",
             ["\\format"] => self.set_layout(None),
             ["\\format", layout] if Layout::from_str(layout, false).is_ok() => self.set_layout(Some(layout)),
-            ["help", "commands"] => help::print(Personality::Quorate, &[], false)?,
+            ["help", "commands"] => print_help(Personality::Quorate, &[], false)?,
             ["help" | "\\?", ref topic @ ..] if topic.first().is_none_or(|name| usage(name).is_some()) => {
                 output::line(help::SCRIPTING.trim_end())?;
             }
@@ -152,7 +153,7 @@ impl Interpreter {
         }
         let line = self.scope.command(tokens)?;
         if line.help.is_some() || command_line::command_at(&self.scope.commands, &line.path).has_subcommands() {
-            return help::print(Personality::Quorate, &line.path, line.help == Some(true));
+            return print_help(Personality::Quorate, &line.path, line.help == Some(true));
         }
         check_usable(&line)?;
         let handles_signals = HANDLE_SIGNALS.contains(&line.path[0].as_str());

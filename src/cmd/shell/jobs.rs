@@ -3,25 +3,25 @@
 //! Each job has its own thread and connection. So a command or a watch that blocks on the terminal
 //! cannot delay a renewal.
 
-use super::invalid;
+use super::error::invalid;
 use crate::cmd::{
     lease::renew_until_expired,
-    runtime,
     support::{
         client::Client,
         context::{Context, Session},
         error::{CliError, Kind, note},
         gotext::Hex16,
         output::{Cell, Output, Reply, Row, printable, row},
+        runtime::runtime,
+        watcher::{self, Watch, Watcher},
     },
-    watch::{self, Watch, Watcher},
 };
 use console::style;
 use parking_lot::Mutex;
 use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
 use std::{
     collections::BTreeMap,
-    io,
+    io::{self, Write},
     sync::{Arc, OnceLock},
     thread,
 };
@@ -126,7 +126,7 @@ impl Job {
         loop {
             let (_, reply) = watcher.next().await;
             if reply.canceled {
-                return Err(watch::cancellation(&reply));
+                return Err(watcher::cancellation(&reply));
             }
             let text = events(number, &session.output, &reply)?;
             printer.lock()(text)?;
@@ -151,4 +151,8 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
         text += &format!("[{number}] {change} (revision {}{previous})\n", kv.mod_revision);
     }
     Ok(text)
+}
+
+pub fn print(text: String) -> io::Result<()> {
+    io::stdout().write_all(text.as_bytes())
 }

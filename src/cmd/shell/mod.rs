@@ -10,6 +10,7 @@
 //! [`scope`] turns words into commands, with variables and the prefix of `cd`. [`helper`] completes
 //! and colours the line at the prompt. `help/scripting.md` describes the language.
 
+mod error;
 mod helper;
 mod interpreter;
 mod jobs;
@@ -20,13 +21,15 @@ mod transaction;
 
 use super::support::{
     context::Context,
-    coordination::Signals,
     error::{CliError, Kind},
+    signals::Signals,
     terminal,
 };
+use error::invalid;
 use interpreter::Interpreter;
+use jobs::print;
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal},
     path::PathBuf,
 };
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
@@ -99,13 +102,4 @@ async fn read_statement(script: &mut BufReader<Box<dyn AsyncRead + Unpin>>) -> R
         }
     }
     Ok(text)
-}
-
-fn print(text: String) -> io::Result<()> {
-    io::stdout().write_all(text.as_bytes())
-}
-
-/// A mistake in a statement.
-fn invalid(text: impl Into<String>) -> CliError {
-    CliError::new(Kind::InvalidInput, text)
 }

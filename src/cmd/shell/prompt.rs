@@ -31,7 +31,7 @@ pub async fn run(context: Context) -> Result<(), CliError> {
     let printer: Printer = match editor.create_external_printer() {
         Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
         // The output is not a terminal that can redraw the prompt.
-        Err(_) => Box::new(super::print),
+        Err(_) => Box::new(super::jobs::print),
     };
     let mut shell = Interpreter::new(context.clone(), printer)?;
     shell.client.check_reachable().await?;

@@ -1,11 +1,11 @@
 //! Gives tokens their meaning: removes quotes, inserts variables, and adds the prefix to keys.
 
 use super::{
-    invalid,
+    error::invalid,
     lexer::{self, Token},
 };
 use crate::cmd::{
-    Personality, parser_definitions,
+    parser_definitions,
     support::{
         args::{
             command_line::{self, Line},
@@ -15,6 +15,7 @@ use crate::cmd::{
         gotext::unquote,
         keys::children::directory,
         output::{Cell, Decode},
+        personality::Personality,
     },
 };
 use bytes::Bytes;

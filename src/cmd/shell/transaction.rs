@@ -1,9 +1,9 @@
 //! Parses and checks `if COMPARE [and …] then OPERATION [; …] [else OPERATION [; …]]`.
 
-use super::{invalid, lexer::Token, scope::Scope};
+use super::{error::invalid, lexer::Token, scope::Scope};
 use crate::cmd::{
-    Cli, Personality, Verb,
-    support::{args::global, error::CliError, gotext::quote},
+    Cli, Verb,
+    support::{args::global, error::CliError, gotext::quote, personality::Personality},
     txn::script,
 };
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};

@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 
-use super::{failure, one_path, restore::number};
+use super::restore::number;
 use crate::cmd::support::{
+    backup::{failure, one_path},
     error::CliError,
     output::{Output, Reply},
 };

@@ -6,18 +6,10 @@ pub mod restore;
 mod save;
 pub mod status;
 
-use std::{ffi::OsString, path::PathBuf};
-
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-
 pub use new_member::NewMember;
 pub use save::save;
 
-use super::support::{
-    context::Context,
-    error::{CliError, Kind},
-};
-use quorate_core::offline::backup::BackupError;
+use super::support::{context::Context, error::CliError};
 
 /// Save the data of a cluster to a file, and make a new cluster from it
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -37,23 +29,4 @@ impl Verb {
             Self::Restore(args) => args.run(&context.output()?),
         }
     }
-}
-
-/// Returns the only argument, a file or directory.
-pub fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
-    let [path] = args else { return Err(CliError::bad_args(format!("{command} expects one argument, a path"))) };
-    if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
-}
-
-/// The texts of these errors include their causes.
-pub fn failure(error: BackupError) -> CliError {
-    CliError::new(Kind::General, error.to_string())
-}
-
-/// A progress bar for bytes. It is shown if standard error is a terminal.
-fn progress_bar(title: &'static str) -> ProgressBar {
-    let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
-    ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr())
-        .with_style(style.expect("the template is a constant that parses"))
-        .with_message(title)
 }

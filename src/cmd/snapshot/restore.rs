@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 
-use super::{NewMember, failure, one_path, progress_bar};
+use super::NewMember;
 use crate::cmd::support::{
+    backup::{failure, one_path, progress_bar},
     error::{CliError, note},
     gotext::{NumberError, parse_int},
     output::{Cell, Output, row},

@@ -5,8 +5,8 @@ use std::{ffi::OsString, path::Path};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
 
-use super::{one_path, progress_bar};
 use crate::cmd::support::{
+    backup::{one_path, progress_bar},
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},
@@ -85,5 +85,5 @@ fn interrupted(text: impl Into<String>) -> CliError {
 }
 
 fn failure(error: BackupError) -> CliError {
-    super::failure(error).with_kind(Kind::Interrupted)
+    crate::cmd::support::backup::failure(error).with_kind(Kind::Interrupted)
 }

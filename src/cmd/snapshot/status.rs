@@ -2,8 +2,8 @@
 
 use std::ffi::OsString;
 
-use super::{failure, one_path};
 use crate::cmd::support::{
+    backup::{failure, one_path},
     error::CliError,
     output::{Output, Reply},
 };

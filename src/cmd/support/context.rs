@@ -5,8 +5,8 @@ use super::{
     client::Client,
     error::CliError,
     output::{FirstRow, Format, Output, RowOptions},
+    personality::Personality,
 };
-use crate::cmd::Personality;
 use std::io::{self, IsTerminal};
 
 /// The command line of a client command.

@@ -12,14 +12,12 @@ use super::{
     context::{Context, Session},
     error::{CliError, Kind},
     rpc_error::{self, LEASE_NOT_FOUND},
+    signals::Signals,
 };
 use crate::cmd::lease;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse};
 use std::{pin::Pin, time::Duration};
-use tokio::{
-    signal::unix::{Signal, SignalKind, signal},
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
 
 /// Default time to live of a lease: how long an unreachable leader blocks the next one. Source:
@@ -27,36 +25,6 @@ use tonic::{Code, Request, Response, Status};
 pub const DEFAULT_TTL_SECS: i64 = 60;
 /// Pause between attempts to revoke the old lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-
-/// The signals on which a command stops in an orderly way.
-pub struct Signals {
-    interrupt: Signal,
-    terminate: Signal,
-}
-
-impl Signals {
-    /// Starts to listen. From now on these signals no longer end the process.
-    ///
-    /// # Errors
-    /// No file descriptors are left.
-    pub fn listen() -> std::io::Result<Self> {
-        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
-    }
-
-    /// Listens, and waits for one signal.
-    pub async fn next() -> std::io::Result<()> {
-        Self::listen()?.wait().await;
-        Ok(())
-    }
-
-    /// Waits for the next signal, including one since the last call. Cancel-safe.
-    pub async fn wait(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-        }
-    }
-}
 
 /// A lease that is renewed while [`Lease::until_lost`] is polled.
 pub struct Lease<'c> {
@@ -150,9 +118,10 @@ pub async fn acquire<'c, Q, A, F, Fut>(
     rpc: F,
 ) -> Result<(A, Lease<'c>), CliError>
 where
-    Q: Clone,
-    F: Fn(Connection, Request<Q>) -> Fut,
-    Fut: Future<Output = Result<Response<A>, Status>>,
+    Q: Clone + Sync,
+    A: Send,
+    F: Fn(Connection, Request<Q>) -> Fut + Sync,
+    Fut: Future<Output = Result<Response<A>, Status>> + Send,
 {
     let client = &session.client;
     loop {

@@ -11,6 +11,7 @@
 //! | servers and proxies | [`logging`], [`notify`], [`proxy`] |
 
 pub mod args;
+pub mod backup;
 pub mod client;
 pub mod cluster;
 pub mod context;
@@ -19,13 +20,16 @@ pub mod error;
 pub mod gotext;
 pub mod key;
 pub mod keys;
+pub mod lease_renewal;
 pub mod logging;
 pub mod name_server;
 pub mod notify;
 pub mod output;
-pub mod own_calls;
+pub mod personality;
 pub mod proxy;
 pub mod rpc_error;
+pub mod runtime;
+pub mod signals;
 pub mod terminal;
 pub mod urls;
 pub mod watcher;

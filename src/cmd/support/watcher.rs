@@ -7,14 +7,14 @@
 
 use super::{
     client::{Client, require_leader},
-    error::note,
-    rpc_error,
+    error::{CliError, Kind, note},
+    rpc_error::{self, REQUIRED_COMPACTED, REQUIRED_FUTURE},
 };
-use crate::cmd::watch::args::Watch;
+use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, ffi::OsString, time::Duration};
 use tokio::{sync::mpsc, time::sleep};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
@@ -62,7 +62,7 @@ impl<'c> Watcher<'c> {
     }
 
     /// Watches one key from a revision on.
-    pub fn of_key(client: &'c Client, key: &bytes::Bytes, start_revision: i64) -> Self {
+    pub fn of_key(client: &'c Client, key: &Bytes, start_revision: i64) -> Self {
         let mut watcher = Self::new(client);
         watcher.add(Watch { key: key.clone(), start_revision, ..Watch::default() });
         watcher
@@ -240,4 +240,31 @@ fn create_request(watch: &Watch) -> WatchRequest {
 /// Whether another stream may succeed: the connection was lost, or the member has no leader.
 fn is_retryable(status: &Status) -> bool {
     rpc_error::is_transport(status) || matches!(status.code(), Code::Unavailable | Code::Internal)
+}
+
+/// A watch and its command.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Watch {
+    pub key: Bytes,
+    pub range_end: Bytes,
+    /// First revision to watch; 0 means from now on.
+    pub start_revision: i64,
+    pub prev_kv: bool,
+    pub progress_notify: bool,
+    /// Command to run for each event; empty for none.
+    pub command: Vec<OsString>,
+}
+
+/// The error for a watch that the server has cancelled.
+pub fn cancellation(reply: &WatchResponse) -> CliError {
+    CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
+}
+
+/// The reason of a cancelled watch.
+pub fn reason(reply: &WatchResponse) -> &str {
+    match reply.cancel_reason.as_str() {
+        _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
+        "" => REQUIRED_FUTURE,
+        reason => reason,
+    }
 }

@@ -2,15 +2,13 @@
 
 pub mod script;
 
-use super::{
-    Personality,
-    support::{
-        args::unused_args::UnusedArgs,
-        client::Retry,
-        context::Context,
-        error::{CliError, Kind},
-        output::{self, Reply},
-    },
+use super::support::{
+    args::unused_args::UnusedArgs,
+    client::Retry,
+    context::Context,
+    error::{CliError, Kind},
+    output::{self, Reply},
+    personality::Personality,
 };
 use quorate_proto::etcdserverpb::TxnRequest;
 use std::io::{self, BufRead};

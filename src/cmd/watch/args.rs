@@ -1,12 +1,12 @@
 //! Reads what to watch and which command to run, from the command line, the environment or an
 //! interactive line.
 
-use super::Options;
 use crate::cmd::support::{
     args::command_line,
     error::CliError,
-    gotext::quote,
+    gotext::{NumberError, parse_int, quote},
     key::{bytes, open_range},
+    watcher::Watch,
 };
 use bytes::Bytes;
 use clap::Parser;
@@ -15,19 +15,6 @@ use std::{ffi::OsString, os::unix::ffi::OsStrExt};
 const COUNT: &str = "bad number of arguments";
 const CONFLICT: &str = "bad number of arguments (found conflicting environment key)";
 const NO_COMMAND: &str = "bad number of arguments (found separator --, but no commands)";
-
-/// A watch and its command.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Watch {
-    pub key: Bytes,
-    pub range_end: Bytes,
-    /// First revision to watch; 0 means from now on.
-    pub start_revision: i64,
-    pub prev_kv: bool,
-    pub progress_notify: bool,
-    /// Command to run for each event; empty for none.
-    pub command: Vec<OsString>,
-}
 
 /// The environment variables that replace arguments.
 #[derive(Debug, Default)]
@@ -125,6 +112,30 @@ fn watch(
         progress_notify: options.progress_notify,
         command,
     }))
+}
+
+/// The flags that an interactive `watch` line takes, too.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
+    /// Watch the keys that begin with the key
+    #[arg(long)]
+    prefix: bool,
+
+    /// Revision to start at, 0 for now
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    rev: i64,
+
+    /// Get the key-value pair as it was before the event, too
+    #[arg(long)]
+    pub prev_kv: bool,
+
+    /// Request periodic progress notifications from the server
+    #[arg(long)]
+    progress_notify: bool,
+}
+
+fn number(text: &str) -> Result<i64, NumberError> {
+    parse_int(text, 0)
 }
 
 #[cfg(test)]

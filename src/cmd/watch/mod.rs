@@ -5,22 +5,18 @@
 //! - [`stream`] keeps the watches alive when connections are lost.
 //! - [`exec`] runs the command for an event.
 
-pub mod args;
+mod args;
 mod exec;
 
-pub use super::support::watcher::Watcher;
-use super::{
-    support::{
-        client::RpcError,
-        context::{Context, Session},
-        error::{CliError, Kind, note},
-        gotext::{NumberError, parse_int},
-        output::Reply,
-        rpc_error::{REQUIRED_COMPACTED, REQUIRED_FUTURE},
-    },
-    txn::script::words,
+use super::support::{
+    args::words::words,
+    client::RpcError,
+    context::{Context, Session},
+    error::{CliError, Kind, note},
+    output::Reply,
+    watcher::{Watch, Watcher, reason},
 };
-pub use args::Watch;
+use args::Options;
 use quorate_proto::etcdserverpb::WatchResponse;
 use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -43,30 +39,6 @@ pub struct Args {
 
     #[command(flatten)]
     options: Options,
-}
-
-/// The flags that an interactive `watch` line takes, too.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub struct Options {
-    /// Watch the keys that begin with the key
-    #[arg(long)]
-    prefix: bool,
-
-    /// Revision to start at, 0 for now
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
-    rev: i64,
-
-    /// Get the key-value pair as it was before the event, too
-    #[arg(long)]
-    prev_kv: bool,
-
-    /// Request periodic progress notifications from the server
-    #[arg(long)]
-    progress_notify: bool,
-}
-
-fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl Args {
@@ -157,18 +129,4 @@ async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result
         exec::run(&watch.command, revision, event).await?;
     }
     Ok(())
-}
-
-/// The error for a watch that the server has cancelled.
-pub fn cancellation(reply: &WatchResponse) -> CliError {
-    CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
-}
-
-/// The reason of a cancelled watch.
-fn reason(reply: &WatchResponse) -> &str {
-    match reply.cancel_reason.as_str() {
-        _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
-        "" => REQUIRED_FUTURE,
-        reason => reason,
-    }
 }

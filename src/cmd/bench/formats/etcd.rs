@@ -7,8 +7,9 @@ use serde_json::json;
 
 use crate::cmd::{
     bench::{
+        figures::rounded,
         flags::Shared,
-        report::{Report, rounded},
+        report::Report,
         tally::Detail,
         timeline::{SLOTS_PER_SECOND, Slot},
     },

@@ -1,8 +1,8 @@
 //! The HTML report: a table of all loads, and then plots and details for each load.
 
 use super::{
-    Results, SIDE_NAMES, Section,
     plot::{Across, Line, figure},
+    results::{Results, SIDE_NAMES, Section},
 };
 use crate::cmd::bench::{
     report::Report,

@@ -8,37 +8,24 @@
 mod etcd;
 mod html;
 mod plot;
+mod results;
+
+pub use results::Results;
 
 use std::{fs, path::Path};
 
 use anyhow::Context;
 
 use super::{
+    figures::{Figures, LatencyUs},
     flags::{Output, Shared},
-    report::{Figures, LatencyUs, Report},
-    suite::Suite,
-    versus::{Comparison, Side},
+    report::Report,
 };
 use crate::cmd::support::error::note;
+use results::SIDE_NAMES;
 
-const SIDE_NAMES: [&str; 2] = ["A", "B"];
 const CSV_COLUMNS: &str = "load,side,round,part,endpoints,clients,connections,requests,errors,seconds,requests_per_second,\
     p50_us,p90_us,p99_us,p999_us,max_us,mean_us,generator_cpu_us_per_request,server_cpu_us_per_request,server_memory_bytes";
-
-/// All that a command has measured.
-pub enum Results {
-    /// One side with one round.
-    Single(Side),
-    Comparison(Box<Comparison>),
-    Suite(Suite),
-}
-
-/// One load with its one or two sides.
-struct Section<'a> {
-    title: String,
-    arguments: Option<&'a str>,
-    sides: Vec<&'a Side>,
-}
 
 impl Results {
     /// Returns all rounds.
@@ -72,24 +59,6 @@ impl Results {
         fs::write(path, html::page(self)).with_context(|| format!("cannot write {}", path.display()))?;
         note(format_args!("Report written to {}", path.display()));
         Ok(())
-    }
-
-    fn sections(&self) -> Vec<Section<'_>> {
-        match self {
-            Self::Single(side) => vec![Section { title: side.runs[0].title(), arguments: None, sides: vec![side] }],
-            Self::Comparison(both) => {
-                vec![Section { title: both.a.runs[0].title(), arguments: None, sides: vec![&both.a, &both.b] }]
-            }
-            Self::Suite(suite) => suite
-                .loads
-                .iter()
-                .map(|row| Section {
-                    title: row.name.to_owned(),
-                    arguments: Some(row.arguments),
-                    sides: vec![&row.comparison.a, &row.comparison.b],
-                })
-                .collect(),
-        }
     }
 
     fn csv(&self) -> anyhow::Result<String> {

@@ -28,6 +28,7 @@ use super::{
     compactor::CompactArgs,
     driver::drive_steps,
     events::{Delays, WatchStream},
+    failure::Failure,
     flags::{Load, check},
     keys::draw,
     method,
@@ -38,9 +39,8 @@ use super::{
     requests,
     tally::Tally,
     usage::Meter,
-    wire::Failure,
 };
-use crate::cmd::support::{coordination::Signals, error::note, rpc_error::LEASE_NOT_FOUND};
+use crate::cmd::support::{error::note, rpc_error::LEASE_NOT_FOUND, signals::Signals};
 use objects::{Pod, Stage};
 
 /// The kinds of requests, with their names and their shares in percent.

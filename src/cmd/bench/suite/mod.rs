@@ -12,11 +12,11 @@ use clap::Parser;
 use serde::Serialize;
 
 use super::{
-    Cli,
     flags::Shared,
+    operation::Benchmark,
     versus::{self, Comparison},
 };
-use crate::cmd::support::{coordination::Signals, error::note};
+use crate::cmd::support::{error::note, signals::Signals};
 use servers::Servers;
 
 pub const REPORT_DEFAULT: &str = "bench-report.html";
@@ -141,7 +141,7 @@ impl SuiteArgs {
             dial_timeout: shared.dial_timeout,
             ..cli.shared
         };
-        Ok((versus::compare(&cli).await?, theirs.version.clone()))
+        Ok((versus::compare(&cli.shared, &cli.operation).await?, theirs.version.clone()))
     }
 }
 
@@ -169,8 +169,8 @@ impl Suite {
     }
 }
 
-fn parse(arguments: &str) -> anyhow::Result<Cli> {
-    Ok(Cli::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?)
+fn parse(arguments: &str) -> anyhow::Result<Benchmark> {
+    Ok(Benchmark::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?)
 }
 
 #[cfg(test)]

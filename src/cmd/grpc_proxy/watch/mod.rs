@@ -14,6 +14,7 @@
 //!
 //! This file reads the requests of a client's stream.
 
+mod client_stream;
 mod feeds;
 mod watcher;
 
@@ -27,9 +28,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::{
-    Proxy,
-    wire::{Call, Responses, decode, encode},
+    proxy::Proxy,
+    wire::{Call, Responses, decode},
 };
+use client_stream::{ClientStream, NO_WATCH};
 pub use feeds::Feeds;
 use watcher::Watcher;
 
@@ -37,8 +39,6 @@ use watcher::Watcher;
 const RESPONSES_MAX: usize = 16;
 /// Watches on one stream. Further ones are refused.
 const WATCHES_MAX: usize = 100_000;
-/// The watch id of refusals, and of progress notifications on request.
-const NO_WATCH: i64 = -1;
 
 /// Serves a client's stream until the returned responses are dropped.
 pub fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> Responses {
@@ -55,19 +55,6 @@ pub fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> R
         }
     });
     ReceiverStream::new(receiver).boxed()
-}
-
-/// What the watchers of one stream share.
-struct ClientStream {
-    proxy: Arc<Proxy>,
-    call: Call,
-    responses: mpsc::Sender<Result<Bytes, Status>>,
-}
-
-impl ClientStream {
-    async fn send(&self, response: &WatchResponse) -> Result<(), Status> {
-        self.responses.send(Ok(encode(response))).await.map_err(|_| Status::cancelled("the client is gone"))
-    }
 }
 
 struct Session {

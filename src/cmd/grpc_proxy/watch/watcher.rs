@@ -10,7 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 use super::{
-    ClientStream, NO_WATCH,
+    client_stream::{ClientStream, NO_WATCH},
     feeds::{Position, Subscription, Topic, last_revision},
 };
 use crate::cmd::grpc_proxy::{

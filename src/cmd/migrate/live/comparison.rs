@@ -26,9 +26,9 @@ use super::{
     follower::{Lost, Watch},
     source::Source,
 };
-use crate::cmd::{
-    snapshot::failure,
-    support::error::{CliError, Kind, note},
+use crate::cmd::support::{
+    backup::failure,
+    error::{CliError, Kind, note},
 };
 use quorate_core::offline::backup::FileHash;
 

@@ -18,9 +18,9 @@ use super::{
     source::Source,
     target::{CHUNK_BYTES, Target},
 };
-use crate::cmd::{
-    snapshot::failure,
-    support::error::{CliError, Kind, note},
+use crate::cmd::support::{
+    backup::failure,
+    error::{CliError, Kind, note},
 };
 use quorate_core::offline::backup::{BackupContents, position};
 

@@ -2,11 +2,11 @@
 
 use std::{fmt, time::Duration};
 
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt};
 use prost::Message;
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion},
-    migration::{Position, Record},
+    migration::Position,
     mvccpb::{Event, KeyValue, event::EventType},
 };
 use tokio::{
@@ -14,12 +14,9 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Streaming};
+use tonic::{Request, Status, Streaming};
 
-use super::{
-    source::refused,
-    target::{CHUNK_BYTES, Chunk},
-};
+use super::target::{CHUNK_BYTES, Chunk};
 use crate::cmd::support::{
     client::{Client, RpcError, require_leader},
     error::{CliError, Kind, note},
@@ -187,7 +184,7 @@ pub async fn open_watch(
     client: &Client,
     watch: WatchCreateRequest,
 ) -> Result<(mpsc::Sender<WatchRequest>, Streaming<WatchResponse>), CliError> {
-    let deadline = Instant::now() + super::PATIENCE;
+    let deadline = Instant::now() + super::target::PATIENCE;
     let connection = client.connection(deadline).await?;
     if let Some(status) = client.login_error() {
         return Err(RpcError::Login(Box::new(status)).into());
@@ -202,19 +199,8 @@ pub async fn open_watch(
     Ok((requests, replies.into_inner()))
 }
 
-/// Splits records into parts of about [`CHUNK_BYTES`].
-pub fn parts(records: Vec<Record>) -> Vec<Vec<Record>> {
-    let (mut parts, mut bytes) = (vec![Vec::new()], 0);
-    for record in records {
-        let size = record.value.len() + record.revision.len();
-        if bytes > 0 && bytes + size > CHUNK_BYTES {
-            parts.push(Vec::new());
-            bytes = 0;
-        }
-        bytes += size;
-        parts.last_mut().expect("there is one").push(record);
-    }
-    parts
+pub fn refused(status: Status) -> CliError {
+    RpcError::Status(Box::new(status)).into()
 }
 
 #[cfg(test)]
@@ -227,15 +213,5 @@ mod tests {
         assert_eq!(next_position(at(5, 0), 6).unwrap(), at(6, 0));
         assert_eq!(next_position(at(6, 0), 6).unwrap(), at(6, 1));
         assert!(next_position(at(6, 1), 8).unwrap_err().to_string().contains("no event of revision 7"));
-    }
-
-    #[test]
-    fn large_revisions_are_sent_in_parts() {
-        let row = |size| record(Position { main: 2, sub: 0 }, false, vec![0; size].into());
-        let sizes =
-            |sizes: &[usize]| parts(sizes.iter().map(|size| row(*size)).collect()).iter().map(Vec::len).collect::<Vec<_>>();
-        assert_eq!(sizes(&[]), [0]);
-        assert_eq!(sizes(&[CHUNK_BYTES / 2, CHUNK_BYTES / 3, CHUNK_BYTES / 3]), [2, 1]);
-        assert_eq!(sizes(&[2 * CHUNK_BYTES, 1]), [1, 1]);
     }
 }

@@ -25,17 +25,16 @@ use tokio::time::Instant;
 use crate::cmd::support::{
     args::global::Global,
     context::Context,
-    coordination::Signals,
     error::{CliError, Kind, note},
     gotext::parse_duration,
-    output, terminal,
+    output,
+    signals::Signals,
+    terminal,
 };
 use copy::Copy;
 use source::Source;
 use target::Target;
 
-/// How long to try a request, also while a cluster elects a leader.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How often compactions and changes of users are copied, and progress is reported.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(5);
 /// How long `--status` waits for the target.

@@ -16,7 +16,10 @@ use quorate_proto::{
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::{PATIENCE, follower::open_watch};
+use super::{
+    follower::{open_watch, refused},
+    target::PATIENCE,
+};
 use crate::cmd::{
     snapshot::save,
     support::{
@@ -88,7 +91,7 @@ impl Source {
             let directory = tempfile::Builder::new().prefix("quorate-migrate-").tempdir_in(directory)?;
             let path = directory.path().join("snapshot.db");
             save(&context, &path).await?;
-            BackupContents::open(&path).map_err(crate::cmd::snapshot::failure)
+            BackupContents::open(&path).map_err(crate::cmd::support::backup::failure)
         }
     }
 
@@ -170,8 +173,4 @@ impl Source {
 /// A small request, whose response has the current revision.
 fn one_key(revision: i64) -> RangeRequest {
     RangeRequest { key: "\0".into(), revision, count_only: true, ..RangeRequest::default() }
-}
-
-pub fn refused(status: Status) -> CliError {
-    RpcError::Status(Box::new(status)).into()
 }

@@ -15,9 +15,9 @@ use tokio::time::{Instant, timeout};
 
 use super::{comparison::Comparison, copy::Copy};
 use crate::cmd::support::{
-    coordination::Signals,
     error::{CliError, Kind, note},
     output,
+    signals::Signals,
 };
 
 /// The source is frozen when the rest takes less than this to copy.

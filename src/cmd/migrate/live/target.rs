@@ -6,13 +6,13 @@ use quorate_proto::{
 };
 use tokio::time::Instant;
 
-use super::follower::parts;
 use crate::cmd::support::{
     args::global::Global,
     client::{Client, Retry, RpcError},
     error::{CliError, Kind},
 };
-use quorate_core::offline::backup::position;
+use quorate_core::offline::backup::{position, record};
+use std::time::Duration;
 
 /// Bytes of records in one step.
 pub const CHUNK_BYTES: usize = 1 << 20;
@@ -169,7 +169,7 @@ impl Target {
     async fn try_step(&mut self, action: Action) -> Result<(), RpcError> {
         self.steps += 1;
         let step = Step { session: self.session, number: self.steps, action: Some(action) };
-        let deadline = Some(Instant::now() + super::PATIENCE);
+        let deadline = Some(Instant::now() + PATIENCE);
         let applying =
             self.client.call_until(deadline, Retry::Idempotent, step, async |to, step| to.migration().apply(step).await);
         self.state = applying.await?;
@@ -186,5 +186,38 @@ fn explain(error: RpcError) -> CliError {
         cli.hint("--endpoints must name a quorate cluster; --from names the one to copy")
     } else {
         cli
+    }
+}
+
+/// Splits records into parts of about [`CHUNK_BYTES`].
+pub fn parts(records: Vec<Record>) -> Vec<Vec<Record>> {
+    let (mut parts, mut bytes) = (vec![Vec::new()], 0);
+    for record in records {
+        let size = record.value.len() + record.revision.len();
+        if bytes > 0 && bytes + size > CHUNK_BYTES {
+            parts.push(Vec::new());
+            bytes = 0;
+        }
+        bytes += size;
+        parts.last_mut().expect("there is one").push(record);
+    }
+    parts
+}
+
+/// How long to try a request, also while a cluster elects a leader.
+pub const PATIENCE: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_revisions_are_sent_in_parts() {
+        let row = |size| record(Position { main: 2, sub: 0 }, false, vec![0; size].into());
+        let sizes =
+            |sizes: &[usize]| parts(sizes.iter().map(|size| row(*size)).collect()).iter().map(Vec::len).collect::<Vec<_>>();
+        assert_eq!(sizes(&[]), [0]);
+        assert_eq!(sizes(&[CHUNK_BYTES / 2, CHUNK_BYTES / 3, CHUNK_BYTES / 3]), [2, 1]);
+        assert_eq!(sizes(&[2 * CHUNK_BYTES, 1]), [1, 1]);
     }
 }

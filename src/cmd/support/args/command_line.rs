@@ -14,12 +14,10 @@
 //! The result is passed to clap in one canonical form: command names, `--name=value`, `--`,
 //! positional arguments. clap would read none of these differently.
 
-use crate::cmd::{
-    Personality,
-    support::{
-        error::{CliError, Kind},
-        gotext::parse_bool,
-    },
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    gotext::parse_bool,
+    personality::Personality,
 };
 use clap::{Arg, ArgAction, Command, FromArgMatches, Parser, error::ContextKind};
 use std::{

@@ -1,13 +1,11 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
 use super::command_line::Line;
-use crate::cmd::{
-    Personality,
-    support::{
-        error::{CliError, Kind},
-        gotext::{parse_bool, parse_duration, parse_int},
-        output::{Decode, Format, Layout},
-    },
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    gotext::{parse_bool, parse_duration, parse_int},
+    output::{Decode, Format, Layout},
+    personality::Personality,
 };
 use clap::{Arg, ArgAction, Args, Command};
 use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};

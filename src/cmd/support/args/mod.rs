@@ -13,3 +13,4 @@ pub mod extensions;
 pub mod global;
 pub mod operands;
 pub mod unused_args;
+pub mod words;

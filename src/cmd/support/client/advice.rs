@@ -1,14 +1,10 @@
 //! Explains why no server responded, and what to do next.
 
-use super::{Client, RpcError};
+use super::{
+    Client,
+    error::{Advice, RpcError},
+};
 use crate::cmd::support::gotext::format_duration;
-
-/// A failure in the user's terms.
-#[derive(Debug)]
-pub struct Advice {
-    pub problem: String,
-    pub remedy: &'static str,
-}
 
 const START: &str = "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
 const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key. `quorate cert check` explains certificates.";

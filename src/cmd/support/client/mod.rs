@@ -14,12 +14,15 @@
 mod address;
 mod advice;
 mod dial;
+mod error;
 mod http_page;
 mod login;
 
+pub use error::{RpcError, own_call_error};
+
 use super::{
     args::global::Global,
-    error::{CliError, Kind, note},
+    error::{CliError, note},
     rpc_error,
 };
 pub use address::{address, discover_endpoints};
@@ -60,51 +63,6 @@ pub enum Retry {
     Idempotent,
     /// Never, unless the server certainly did not process it.
     AtMostOnce,
-}
-
-/// Why a request has no response.
-#[derive(Debug)]
-pub enum RpcError {
-    /// The deadline has passed. `last` is the last connection error, if there was one.
-    /// `advice` replaces etcdctl's text. With it, the error also reports an unreachable server early.
-    Deadline { last: Option<String>, advice: Option<advice::Advice> },
-    /// The server refused the request, or the connection was lost.
-    Status(Box<Status>),
-    /// The server refused the login.
-    Login(Box<Status>),
-}
-
-impl RpcError {
-    /// The status code; `DeadlineExceeded` after the deadline.
-    pub fn code(&self) -> Code {
-        match self {
-            Self::Deadline { .. } => Code::DeadlineExceeded,
-            Self::Status(status) | Self::Login(status) => rpc_error::code(status),
-        }
-    }
-}
-
-impl std::fmt::Display for RpcError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Deadline { advice: Some(advice), .. } => f.write_str(&advice.problem),
-            Self::Deadline { .. } => f.write_str("context deadline exceeded"),
-            Self::Status(status) | Self::Login(status) => f.write_str(&rpc_error::text(status)),
-        }
-    }
-}
-
-impl From<RpcError> for CliError {
-    fn from(error: RpcError) -> Self {
-        // In etcdctl, a refused login means that no client is created.
-        let kind = if matches!(error, RpcError::Login(_)) { Kind::Connection } else { Kind::General };
-        let cli = CliError::new(kind, error.to_string());
-        match error {
-            RpcError::Deadline { advice: Some(advice), .. } => cli.hint(advice.remedy),
-            RpcError::Deadline { last: Some(last), .. } => cli.hint(format!("Last connection error: {last}")),
-            _ => cli,
-        }
-    }
 }
 
 /// A client of a cluster. It connects at the first request. Clones share the connection.

@@ -1,4 +1,4 @@
-//! `cp` and `mv`: copy or rename keys.
+//! Copies or renames keys, for `cp` and `mv`.
 //!
 //! A first pass checks that no target exists, so that a refusal usually changes nothing. The second
 //! pass writes, and each of its transactions checks again.
@@ -25,7 +25,7 @@ use quorate_proto::{
 use std::ffi::OsString;
 
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub struct CopyArgs {
     /// Key, or directory with --recursive
     source: OsString,
 
@@ -51,7 +51,7 @@ pub enum Mode {
     Move,
 }
 
-impl Args {
+impl CopyArgs {
     pub async fn run(self, Session { client, output }: &Session, mode: Mode) -> Result<(), CliError> {
         let [source, mut target] =
             [self.source, self.target].map(key::bytes).map(|name| if self.recursive { directory(&name) } else { name });

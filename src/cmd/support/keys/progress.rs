@@ -1,8 +1,8 @@
 //! Support for long work on many keys: a progress bar, a rate limit, and Ctrl-C.
 
 use crate::cmd::support::{
-    coordination::Signals,
     error::{CliError, Kind},
+    signals::Signals,
 };
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use std::{num::NonZeroU32, time::Duration};

@@ -36,7 +36,7 @@ pub fn install() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::support::logging::{Format, Level as Shown, tests::logged};
+    use crate::cmd::support::logging::{Level as Shown, config::Format, tests::logged};
 
     #[test]
     fn warnings_and_errors_of_libraries_are_logged_with_their_module() {

@@ -8,7 +8,7 @@ use tracing::{
     field::{Field, Visit},
 };
 
-use super::{FATAL, Format};
+use super::config::{FATAL, Format};
 
 /// The name of the field with an event's text in `tracing`.
 const MESSAGE: &str = "message";

@@ -6,11 +6,14 @@
 //! server. Other crates are logged from level error upwards.
 
 mod bridge;
+mod config;
 mod line;
 mod queue;
 mod sink;
 
-use std::{cell::RefCell, path::PathBuf, sync::Arc};
+pub use config::{FATAL, Format, LogConfig, Output, Rotation};
+
+use std::{cell::RefCell, sync::Arc};
 
 use jiff::tz::TimeZone;
 use parking_lot::RwLock;
@@ -25,62 +28,9 @@ use queue::Queue;
 use quorate_core::config::LogLevel as Level;
 use sink::Sink;
 
-/// Target of events that end the server. They have the level `fatal` and are logged at every
-/// `--log-level`.
-pub const FATAL: &str = "fatal";
-
 /// Our own events, and those of the consensus library, which report elections. Other crates are
 /// logged from level error upwards.
 const OWN_TARGETS: [&str; 2] = [env!("CARGO_CRATE_NAME"), "raft"];
-
-/// Format of a line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Format {
-    /// One JSON object.
-    #[default]
-    Json,
-    /// Columns separated by tabs, with the fields as an object at the end.
-    Console,
-    /// For people: time of day, level, message, and fields as `name=value`.
-    Terminal { colour: bool },
-}
-
-/// An output of the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
-    Stderr,
-    Stdout,
-    File(PathBuf),
-}
-
-/// When a log file is rotated, and how many old files are kept.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rotation {
-    pub file_bytes_max: u64,
-    /// 0 means no limit.
-    pub age_days_max: u64,
-    /// 0 means no limit.
-    pub backups_max: usize,
-    /// Name rotated files by local time instead of UTC.
-    pub local_time: bool,
-}
-
-/// The configuration of the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogConfig {
-    pub level: Level,
-    pub format: Format,
-    /// If empty, nothing is logged.
-    pub outputs: Vec<Output>,
-    /// Applies to the one file in `outputs`.
-    pub rotation: Option<Rotation>,
-}
-
-impl Default for LogConfig {
-    fn default() -> Self {
-        Self { level: Level::Info, format: Format::Json, outputs: vec![Output::Stderr], rotation: None }
-    }
-}
 
 /// Installs the logger for the whole process. Can be called once. Returns a function that changes its
 /// level.

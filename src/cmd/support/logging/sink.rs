@@ -12,8 +12,7 @@ use std::{
 
 use jiff::{Timestamp, tz::TimeZone};
 
-use super::{Output, Rotation};
-use crate::cmd::serve::config::ConfigError;
+use super::config::{Output, Rotation};
 
 const SECS_PER_DAY: u64 = 24 * 60 * 60;
 
@@ -24,19 +23,19 @@ pub struct Sink {
 
 impl Sink {
     /// Opens the outputs. Existing files are appended to.
-    pub fn open(outputs: &[Output], rotation: Option<&Rotation>) -> Result<Self, ConfigError> {
+    pub fn open(outputs: &[Output], rotation: Option<&Rotation>) -> anyhow::Result<Self> {
         let writers = outputs.iter().map(|output| {
             let target = match output {
                 Output::Stderr => Target::Stderr,
                 Output::Stdout => Target::Stdout,
                 Output::File(path) => {
-                    let failed = |error: io::Error| ConfigError::LogFile { path: path.clone(), why: error.to_string() };
+                    let failed = |error: io::Error| anyhow::anyhow!("can't open the log file {}: {error}", path.display());
                     Target::File(LogFile::open(path, rotation.cloned()).map_err(failed)?)
                 }
             };
             Ok(Writer { target, lines_lost: 0 })
         });
-        Ok(Self { outputs: writers.collect::<Result<_, ConfigError>>()? })
+        Ok(Self { outputs: writers.collect::<anyhow::Result<_>>()? })
     }
 
     /// Writes a line, which ends with a line break, to every output. `lines_lost` never reached any.

@@ -1,6 +1,6 @@
 //! Replies about users, roles and authentication, in each format.
 
-use super::unsupported;
+use super::format::unsupported;
 use crate::cmd::support::{error::CliError, gotext::quote, key::prefix_end};
 use prost::{Message, Name};
 use quorate_proto::{

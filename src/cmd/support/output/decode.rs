@@ -1,9 +1,9 @@
 //! `--decode`: how the bytes of keys and values are shown.
 
-use super::{kubernetes, yaml};
+use super::{kubernetes, lossless::lossless, yaml};
 use crate::cmd::support::gotext::quote;
 use base64::{Engine, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// A way to show bytes. Values that are not of the requested kind are shown as text or bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -69,20 +69,6 @@ fn outline(json: &[u8]) -> (usize, Vec<String>) {
     let mut long: Vec<_> = numbers.filter(|number| number.len() > f64::DIGITS as usize).map(str::to_owned).collect();
     long.sort();
     (syntax.matches(':').count(), long)
-}
-
-/// Returns UTF-8 as a string, and other bytes as `{"base64": "…"}`.
-pub fn lossless(bytes: &[u8]) -> Value {
-    str::from_utf8(bytes).map_or_else(|_| json!({"base64": BASE64_STANDARD.encode(bytes)}), Value::from)
-}
-
-/// Reverses [`lossless`].
-pub fn from_lossless(value: &Value) -> Option<Vec<u8>> {
-    match value {
-        Value::String(text) => Some(text.clone().into_bytes()),
-        Value::Object(fields) if fields.len() == 1 => BASE64_STANDARD.decode(fields.get("base64")?.as_str()?).ok(),
-        _ => None,
-    }
 }
 
 /// Returns text unchanged. Binary data and text with control characters is quoted and escaped.

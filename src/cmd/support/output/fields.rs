@@ -1,6 +1,10 @@
 //! `fields`: one `"Name" : value` line for every field.
 
-use super::{MemberDetail, Printer, Reply, auth, unsupported};
+use super::{
+    MemberDetail, auth,
+    format::unsupported,
+    reply::{Printer, Reply},
+};
 use crate::cmd::support::{
     error::CliError,
     gotext::{Hex16, quote},

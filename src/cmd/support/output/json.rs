@@ -10,18 +10,17 @@ mod encode;
 mod guided;
 mod view;
 
-use super::{Printer, Reply, auth};
+pub use view::Json;
+
+use super::{
+    auth,
+    reply::{Printer, Reply},
+};
 use crate::cmd::support::error::CliError;
-use prost::Name;
+use encode::plain;
 use quorate_core::message_json::{JsonMessage, Style};
 use std::io::Write;
 use view::{FileHash, FileStatus, Grant, HashKv, Health, Lease, Leases, Status, TimeToLive, Txn, Watch};
-
-/// The printer of this format.
-pub struct Json {
-    /// Print ids of members and clusters as hexadecimal strings.
-    pub hex: bool,
-}
 
 impl Printer for Json {
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
@@ -71,11 +70,6 @@ impl Printer for Json {
             Reply::FileHash(hash) => encode::line(out, &FileHash::of(hash)),
         }
     }
-}
-
-/// A message without changes.
-fn plain(message: &impl Name) -> JsonMessage {
-    JsonMessage::new(message, Style::Etcdctl)
 }
 
 /// The list, or `null` when it is empty.

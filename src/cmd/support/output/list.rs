@@ -1,6 +1,14 @@
-//! The methods of [`Output`] that print rows.
+//! Standard output: prints replies and rows in the format that the user has chosen.
 
-use super::{Cell, Decode, Format, Layout, Output, Row, line, unsupported};
+use super::{
+    Cell, Decode, Layout, Row, fields,
+    format::{Format, unsupported},
+    json,
+    layout::RowWriter,
+    protobuf,
+    reply::{Printer, Reply},
+    reply_rows, simple, table,
+};
 use crate::cmd::support::error::{CliError, note};
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -154,5 +162,90 @@ impl List<'_> {
     /// Prints the last rows.
     pub fn end(self) -> Result<(), CliError> {
         self.output.rows(&self.rows)
+    }
+}
+
+/// Standard output in the requested format.
+pub struct Output {
+    pub format: Format,
+    pub hex: bool,
+    options: RowOptions,
+    pub writer: Mutex<RowWriter>,
+}
+
+impl Output {
+    /// Creates an output. `hex` prints byte strings and ids in hexadecimal, if the format supports
+    /// it.
+    pub fn new(format: Format, hex: bool) -> Self {
+        Self { format, hex, options: RowOptions::default(), writer: Default::default() }
+    }
+
+    /// Adds the settings for rows. Every layout counts as [`Format::Json`], so that commands omit
+    /// the lines that are meant for people.
+    pub fn with(self, options: RowOptions) -> Self {
+        Self { format: if options.layout.is_some() { Format::Json } else { self.format }, options, ..self }
+    }
+
+    /// Whether the output is a terminal, and no format was requested.
+    pub fn is_for_person(&self) -> bool {
+        self.options.is_for_person
+    }
+
+    /// The format.
+    pub fn format(&self) -> Format {
+        self.format
+    }
+
+    /// Writes the reply and flushes.
+    ///
+    /// # Errors
+    /// As [`Printer::print`].
+    pub fn print(&self, reply: Reply<'_>) -> Result<(), CliError> {
+        let mut out = io::BufWriter::new(io::stdout().lock());
+        self.write(&mut out, reply)?;
+        Ok(out.flush()?)
+    }
+
+    /// Writes the reply to `out`.
+    ///
+    /// # Errors
+    /// As [`Printer::print`].
+    pub fn write(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
+        if self.options.layout.is_some() || self.is_for_person() && reply_rows::is_list(reply) {
+            let rows = reply_rows::rows(reply);
+            let is_notification = rows.is_empty() && matches!(reply, Reply::Watch(_));
+            return self.write_rows(out, &rows, !is_notification);
+        }
+        self.remember(|| reply_rows::rows(reply).into_iter().next());
+        let decode = self.options.decode.or(self.is_for_person().then_some(Decode::Auto));
+        printer(self.format, self.hex, decode).print(out, reply)
+    }
+}
+
+/// Writes a line that is the same in every format, and flushes.
+///
+/// # Errors
+/// Errors of writing.
+pub fn line(text: &str) -> Result<(), CliError> {
+    let mut out = io::stdout().lock();
+    writeln!(out, "{text}")?;
+    Ok(out.flush()?)
+}
+
+/// Erases the screen for the next page. It takes two steps, because terminals copy the screen into
+/// their history when all of it is erased at once.
+pub fn clear_screen() -> Result<(), CliError> {
+    let mut out = io::stdout().lock();
+    out.write_all(b"\x1b[2H\x1b[J\x1b[H\x1b[K")?;
+    Ok(out.flush()?)
+}
+
+pub fn printer(format: Format, hex: bool, decode: Option<Decode>) -> Box<dyn Printer> {
+    match format {
+        Format::Simple => Box::new(simple::Simple { hex, decode }),
+        Format::Fields => Box::new(fields::Fields { hex }),
+        Format::Json => Box::new(json::Json { hex }),
+        Format::Table => Box::new(table::Table),
+        Format::Protobuf => Box::new(protobuf::Protobuf),
     }
 }

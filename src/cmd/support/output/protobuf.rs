@@ -1,6 +1,10 @@
 //! `protobuf`: the bytes of the reply's message and nothing else.
 
-use super::{Printer, Reply, auth, unsupported};
+use super::{
+    auth,
+    format::unsupported,
+    reply::{Printer, Reply},
+};
 use crate::cmd::support::error::CliError;
 use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, WatchResponse};

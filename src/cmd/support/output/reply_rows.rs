@@ -1,6 +1,6 @@
 //! The replies of etcdctl's commands as rows, for `--output`.
 
-use super::{AuthReply, Cell, Reply, Row, lossless, row};
+use super::{AuthReply, Cell, Row, lossless, reply::Reply, row};
 use console::Color;
 use quorate_proto::{
     etcdserverpb::{Member, ResponseHeader, TxnResponse, response_op::Response},

@@ -1,7 +1,7 @@
 //! Replies about members and endpoints as rows of texts. `simple` joins them with commas and
 //! `table` draws them.
 
-use super::Health;
+use super::reply::Health;
 use crate::cmd::support::gotext::human_bytes;
 use quorate_core::offline::backup::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};

@@ -1,6 +1,9 @@
 //! Sample replies for the tests of the printers.
 
-use super::{Health, MemberDetail, PlanStep, Printer, Reply, Votes};
+use super::{
+    MemberDetail, PlanStep, Votes,
+    reply::{Health, Printer, Reply},
+};
 use crate::cmd::support::error::Kind;
 use quorate_proto::{
     etcdserverpb::*,

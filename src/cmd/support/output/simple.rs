@@ -1,6 +1,10 @@
 //! `simple`: plain text, with keys and values on separate lines.
 
-use super::{Decode, Printer, Reply, auth, guided, rows};
+use super::{
+    Decode, auth, guided,
+    reply::{Printer, Reply},
+    rows,
+};
 use crate::cmd::support::{
     error::{CliError, note},
     gotext::{Hex16, quote},

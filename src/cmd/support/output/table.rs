@@ -7,7 +7,13 @@
 //!
 //! Only bold and the terminal's own colours are used, which suit light and dark backgrounds.
 
-use super::{Cell, Decode, Printer, Reply, Row, guided, rows, rows::Rows, unsupported};
+use super::{
+    Cell, Decode, Row,
+    format::unsupported,
+    guided,
+    reply::{Printer, Reply},
+    rows::{self, Rows},
+};
 use crate::cmd::support::error::CliError;
 use console::{Alignment, Style, measure_text_width, pad_str};
 use serde_json::Value;

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use futures_util::future::LocalBoxFuture;
 
 use crate::cmd::support::{
-    coordination::Signals,
     error::{CliError, Kind},
     logging::{self, LogConfig},
+    signals::Signals,
 };
 use quorate_core::{config::LogLevel, startup::open_files};
 

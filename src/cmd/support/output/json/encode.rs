@@ -1,6 +1,8 @@
 //! serde_json with the escapes of Go's encoder.
 
 use crate::cmd::support::error::CliError;
+use prost::Name;
+use quorate_core::message_json::{JsonMessage, Style};
 use serde::Serialize;
 use serde_json::{
     Serializer,
@@ -29,6 +31,11 @@ impl Formatter for GoFormatter {
         }
         CompactFormatter.write_string_fragment(writer, rest)
     }
+}
+
+/// A message without changes.
+pub fn plain(message: &impl Name) -> JsonMessage {
+    JsonMessage::new(message, Style::Etcdctl)
 }
 
 #[cfg(test)]

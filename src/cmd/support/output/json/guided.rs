@@ -1,7 +1,8 @@
 //! Plans and detailed member lists. These structures are our own, in the style of etcd's.
 
 use super::{
-    Json, encode,
+    encode,
+    view::Json,
     view::{Header, Member},
 };
 use crate::cmd::support::{

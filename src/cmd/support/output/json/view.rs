@@ -3,7 +3,7 @@
 //! The Go client library has its own structures for leases and watches, and wraps the operations
 //! of a transaction. Parts that are plain messages are written by [`JsonMessage`].
 
-use super::{Json, encode, plain};
+use super::encode::{self, plain};
 use crate::cmd::support::{error::CliError, output};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_core::{message_json::JsonMessage, offline::backup};
@@ -158,6 +158,12 @@ struct Members {
     member: Option<Member>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     members: Vec<Member>,
+}
+
+/// The printer of this format.
+pub struct Json {
+    /// Print ids of members and clusters as hexadecimal strings.
+    pub hex: bool,
 }
 
 impl Json {

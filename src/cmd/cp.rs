@@ -1,0 +1,22 @@
+//! `cp`: copies keys.
+
+use super::support::{
+    context::Session,
+    error::CliError,
+    keys::copy::{CopyArgs, Mode},
+};
+
+/// Copy a key, or all keys below a prefix
+///
+/// The copies have the values of one revision and the leases of the originals. One transaction copies up to 64 keys or 1 MB.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    keys: CopyArgs,
+}
+
+impl Args {
+    pub async fn run(self, session: &Session) -> Result<(), CliError> {
+        self.keys.run(session, Mode::Copy).await
+    }
+}

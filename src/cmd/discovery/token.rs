@@ -1,0 +1,45 @@
+//! The token that names a cluster in a discovery service.
+
+use crate::cmd::support::{
+    context::{Context, Session},
+    error::{CliError, Kind},
+    key,
+};
+use quorate_core::startup::discovery::registry;
+use std::ffi::OsString;
+
+/// The argument of the verbs about one token.
+#[derive(Clone, Debug, clap::Args)]
+pub struct TokenArg {
+    /// Token of the cluster
+    #[arg(value_name = "TOKEN", num_args = 0..)]
+    args: Vec<OsString>,
+}
+
+/// A token, and the client of its discovery service.
+pub struct TokenSession {
+    pub token: String,
+    pub session: Session,
+}
+
+impl TokenArg {
+    pub fn open(&self, context: &Context) -> Result<TokenSession, CliError> {
+        let [token] = &self.args[..] else { return Err(CliError::bad_args("discovery token is not provided")) };
+        let token = check_token(key::text(token))?;
+        Ok(TokenSession { token, session: context.session()? })
+    }
+}
+
+impl TokenSession {
+    /// The error for a token that does not exist.
+    pub fn unknown(&self) -> CliError {
+        CliError::new(Kind::General, format!("there is no discovery token {}", self.token))
+    }
+}
+
+pub fn check_token(token: String) -> Result<String, CliError> {
+    if registry::is_token(&token) {
+        return Ok(token);
+    }
+    Err(CliError::bad_args(format!("{token:?} cannot be a discovery token")).hint("Choose letters, digits and dashes"))
+}

@@ -1,0 +1,16 @@
+//! The state that all calls through the proxy share.
+
+use super::{cache, flags::Flags, namespace, upstream, watch};
+use parking_lot::Mutex;
+use std::sync::{Arc, atomic::AtomicI64};
+
+/// What all calls share.
+pub struct Proxy {
+    pub flags: Flags,
+    pub upstream: upstream::Upstream,
+    pub namespace: namespace::Namespace,
+    pub cache: Mutex<cache::Cache>,
+    pub feeds: Arc<watch::Feeds>,
+    /// The highest revision in a response so far, if reads are ordered.
+    pub revision: AtomicI64,
+}

@@ -1,0 +1,27 @@
+//! The sending side of a client's watch stream.
+
+use crate::cmd::grpc_proxy::{
+    proxy::Proxy,
+    wire::{Call, encode},
+};
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::WatchResponse;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tonic::Status;
+
+/// The watch id of refusals, and of progress notifications on request.
+pub const NO_WATCH: i64 = -1;
+
+/// What the watchers of one stream share.
+pub struct ClientStream {
+    pub proxy: Arc<Proxy>,
+    pub call: Call,
+    pub responses: mpsc::Sender<Result<Bytes, Status>>,
+}
+
+impl ClientStream {
+    pub async fn send(&self, response: &WatchResponse) -> Result<(), Status> {
+        self.responses.send(Ok(encode(response))).await.map_err(|_| Status::cancelled("the client is gone"))
+    }
+}

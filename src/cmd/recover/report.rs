@@ -1,0 +1,24 @@
+//! How `recover plan` and `recover apply` report results and errors.
+
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    output,
+};
+use clap::ValueEnum;
+use quorate_core::offline::recovery::RecoveryError;
+
+/// Output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    Simple,
+    Json,
+}
+
+/// The texts of these errors include their causes.
+pub fn failure(error: RecoveryError) -> CliError {
+    CliError::new(Kind::General, error.to_string())
+}
+
+pub fn print(text: &str) -> Result<(), CliError> {
+    output::line(text.trim_end())
+}

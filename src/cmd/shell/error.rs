@@ -1,0 +1,8 @@
+//! The error for a mistake in a statement.
+
+use crate::cmd::support::error::{CliError, Kind};
+
+/// A mistake in a statement.
+pub fn invalid(text: impl Into<String>) -> CliError {
+    CliError::new(Kind::InvalidInput, text)
+}

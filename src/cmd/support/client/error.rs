@@ -1,0 +1,67 @@
+//! The errors of a request, and their conversion to the errors of a command.
+
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    rpc_error,
+};
+use tonic::{Code, Status};
+
+/// Why a request has no response.
+#[derive(Debug)]
+pub enum RpcError {
+    /// The deadline has passed. `last` is the last connection error, if there was one.
+    /// `advice` replaces etcdctl's text. With it, the error also reports an unreachable server early.
+    Deadline { last: Option<String>, advice: Option<Advice> },
+    /// The server refused the request, or the connection was lost.
+    Status(Box<Status>),
+    /// The server refused the login.
+    Login(Box<Status>),
+}
+
+impl RpcError {
+    /// The status code; `DeadlineExceeded` after the deadline.
+    pub fn code(&self) -> Code {
+        match self {
+            Self::Deadline { .. } => Code::DeadlineExceeded,
+            Self::Status(status) | Self::Login(status) => rpc_error::code(status),
+        }
+    }
+}
+
+impl std::fmt::Display for RpcError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Deadline { advice: Some(advice), .. } => f.write_str(&advice.problem),
+            Self::Deadline { .. } => f.write_str("context deadline exceeded"),
+            Self::Status(status) | Self::Login(status) => f.write_str(&rpc_error::text(status)),
+        }
+    }
+}
+
+impl From<RpcError> for CliError {
+    fn from(error: RpcError) -> Self {
+        // In etcdctl, a refused login means that no client is created.
+        let kind = if matches!(error, RpcError::Login(_)) { Kind::Connection } else { Kind::General };
+        let cli = CliError::new(kind, error.to_string());
+        match error {
+            RpcError::Deadline { advice: Some(advice), .. } => cli.hint(advice.remedy),
+            RpcError::Deadline { last: Some(last), .. } => cli.hint(format!("Last connection error: {last}")),
+            _ => cli,
+        }
+    }
+}
+
+/// A failure in the user's terms.
+#[derive(Debug)]
+pub struct Advice {
+    pub problem: String,
+    pub remedy: &'static str,
+}
+
+/// Converts the error of a call that etcd does not have.
+pub fn own_call_error(error: RpcError) -> CliError {
+    if error.code() == Code::Unimplemented {
+        return CliError::new(Kind::Unsupported, "this command needs a current quorate server; etcd does not support it");
+    }
+    error.into()
+}

@@ -1,0 +1,26 @@
+//! The endpoints for commands that ask each member separately.
+
+use crate::cmd::support::{
+    client::{Client, Retry},
+    context::Context,
+    error::{CliError, Kind},
+};
+use quorate_proto::etcdserverpb::MemberListRequest;
+
+/// The endpoints of the command line, or with `cluster` the client URLs of all members.
+///
+/// # Errors
+/// The member list cannot be fetched: exit code 1.
+pub async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<String>, CliError> {
+    if !cluster {
+        return Ok(context.global.endpoints.clone());
+    }
+    let request = MemberListRequest { linearizable: true };
+    let client = Client::new(&context.global)?;
+    let list =
+        client.call(Retry::Idempotent, request, async |connection, request| connection.cluster().member_list(request).await);
+    let list = list.await.map_err(|error| {
+        CliError::new(Kind::General, format!("failed to fetch endpoints from etcd cluster member list: {error}"))
+    })?;
+    Ok(list.members.into_iter().flat_map(|member| member.client_ur_ls).collect())
+}
