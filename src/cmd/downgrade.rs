@@ -11,17 +11,17 @@ use super::support::{args::unused_args::UnusedArgs, client::Retry, context::Cont
 pub enum Verb {
     /// Check whether the cluster can be downgraded
     #[command(override_usage = "quorate downgrade validate <TARGET_VERSION>")]
-    Validate(Target),
+    Validate(VersionArg),
     /// Start a downgrade; then replace the members one by one
     #[command(override_usage = "quorate downgrade enable <TARGET_VERSION>")]
-    Enable(Target),
+    Enable(VersionArg),
     /// Cancel the downgrade in progress
     #[command(override_usage = "quorate downgrade cancel")]
     Cancel(UnusedArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct Target {
+pub struct VersionArg {
     /// Major and minor version, such as 3.6
     #[arg(value_name = "TARGET_VERSION", num_args = 0..)]
     args: Vec<OsString>,
@@ -42,7 +42,7 @@ impl Verb {
     }
 }
 
-impl Target {
+impl VersionArg {
     fn version(&self) -> Result<String, CliError> {
         match &self.args[..] {
             [] => Err(CliError::bad_args("TARGET_VERSION not provided")),

@@ -16,7 +16,7 @@ use super::support::{
     gotext::parse_duration,
     notify::notify_ready,
     proxy::{
-        endpoints::{DIAL_TIMEOUT, EndpointFlags, Target, file},
+        endpoints::{DIAL_TIMEOUT, EndpointFlags, MemberAddress, file},
         listener::Listener,
         process,
     },
@@ -59,15 +59,15 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
         let has_port = target.host_and_port().rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         ensure!(has_port, "endpoint {:?} is not of the form host:port", target.url);
     }
-    let endpoints = targets.iter().map(Target::host_and_port).collect::<Vec<_>>().join(",");
+    let endpoints = targets.iter().map(MemberAddress::host_and_port).collect::<Vec<_>>().join(",");
     tracing::info!(address = %listener.address, endpoints, "ready to proxy client requests");
     notify_ready();
     let members = targets.into_iter().map(|target| Member { target, failed_at: Mutex::default() }).collect();
-    let gateway = Arc::new(Gateway { members, retry_delay: flags.retry_delay, turn: Mutex::default() });
+    let gateway = Arc::new(TcpGateway { members, retry_delay: flags.retry_delay, turn: Mutex::default() });
     listener.run(&|client| Box::pin(Arc::clone(&gateway).forward(client))).await
 }
 
-struct Gateway {
+struct TcpGateway {
     members: Vec<Member>,
     retry_delay: Duration,
     /// Number of choices so far.
@@ -75,11 +75,11 @@ struct Gateway {
 }
 
 struct Member {
-    target: Target,
+    target: MemberAddress,
     failed_at: Mutex<Option<Instant>>,
 }
 
-impl Gateway {
+impl TcpGateway {
     async fn forward(self: Arc<Self>, mut client: Socket) -> anyhow::Result<()> {
         let mut untried: Vec<&Member> = self.members.iter().collect();
         while let Some(at) = self.choose(&untried) {

@@ -22,7 +22,7 @@ use super::{
     report::Report,
     tally::{Run, Tally},
     usage::Meter,
-    wire::Caller,
+    wire::MethodClient,
 };
 use crate::cmd::support::signals::Signals;
 
@@ -68,7 +68,7 @@ pub async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'
 pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation + '_>) -> anyhow::Result<Run> {
     let path = operation.borrow().path();
     let callers = (0..load.clients).map(|n| (n, pool.caller(n, path))).collect();
-    let request = async |(n, caller): &mut (usize, Caller), ticket: Ticket| {
+    let request = async |(n, caller): &mut (usize, MethodClient), ticket: Ticket| {
         let message = operation.borrow_mut().message(*n, &ticket);
         let outcome = caller.call(message).await;
         operation.borrow_mut().finished(*n, outcome.is_ok());

@@ -86,7 +86,7 @@ pub struct Shared {
     pub password: String,
     /// Format of the results; by default text, and benchmark under that name
     #[arg(short, long, global = true, value_enum)]
-    pub output: Option<Output>,
+    pub output: Option<ReportFormat>,
     /// Also write an HTML report with plots to this file
     #[arg(long, global = true, value_name = "FILE")]
     pub report: Option<PathBuf>,
@@ -121,7 +121,7 @@ pub struct Shared {
 
 /// How to report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Output {
+pub enum ReportFormat {
     Text,
     Json,
     Csv,
@@ -207,8 +207,12 @@ impl Shared {
     }
 
     /// Returns the format of the results.
-    pub fn output(&self) -> Output {
-        self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise { Output::Benchmark } else { Output::Text })
+    pub fn output(&self) -> ReportFormat {
+        self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise {
+            ReportFormat::Benchmark
+        } else {
+            ReportFormat::Text
+        })
     }
 
     /// Returns the endpoints to compare with.

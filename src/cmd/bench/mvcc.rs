@@ -12,7 +12,7 @@ use super::{
     keys::{draw, random_value},
     report::Report,
     tally::Tally,
-    usage::{Usage, own_cpu},
+    usage::{ResourceUse, own_cpu},
 };
 use crate::cmd::support::signals::Signals;
 use quorate_core::offline::scratch_store::ScratchStore;
@@ -94,7 +94,7 @@ impl MvccArgs {
             interrupted,
             ..Report::default()
         };
-        report.set_usage(Usage { generator: own_cpu().saturating_sub(cpu), ..Usage::default() });
+        report.set_usage(ResourceUse { generator: own_cpu().saturating_sub(cpu), ..ResourceUse::default() });
         Ok(report)
     }
 

@@ -10,13 +10,13 @@ use super::{
     failure::Failure,
     flags::Load,
     method,
-    token::Token,
-    wire::{Caller, Endpoint, Link, frame},
+    token::AuthToken,
+    wire::{Endpoint, Http2Connection, MethodClient, frame},
 };
 
 pub struct Pool {
-    links: Vec<Link>,
-    token: Option<Rc<Token>>,
+    links: Vec<Http2Connection>,
+    token: Option<Rc<AuthToken>>,
     /// Time limit of each call.
     pub timeout: Duration,
 }
@@ -49,7 +49,7 @@ impl Pool {
     }
 
     /// Returns a caller for client or stream number `n`.
-    pub fn caller(&self, n: usize, path: &str) -> Caller {
+    pub fn caller(&self, n: usize, path: &str) -> MethodClient {
         self.links[n % self.links.len()].caller(path, self.timeout, self.token.clone())
     }
 
@@ -68,9 +68,10 @@ impl Pool {
         ensure!(!endpoints.is_empty(), "there is no endpoint to connect to");
         let mut links = Vec::with_capacity(connections);
         for endpoint in endpoints.iter().cycle().take(connections) {
-            links.push(Link::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?);
+            links.push(Http2Connection::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?);
         }
-        let pool = Pool { links, token: load.user.as_ref().map(|user| Rc::new(Token::new(frame(user)))), timeout: load.timeout };
+        let pool =
+            Pool { links, token: load.user.as_ref().map(|user| Rc::new(AuthToken::new(frame(user)))), timeout: load.timeout };
         if let Some(token) = &pool.token {
             token
                 .renew(None, async |login| pool.caller(0, method::AUTHENTICATE).authenticate(login).await)

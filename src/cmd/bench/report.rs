@@ -10,7 +10,7 @@ use super::{
     hash_check::HashCheck,
     pool::Pool,
     tally::{Detail, Run, Tally},
-    usage::Usage,
+    usage::ResourceUse,
 };
 
 /// The results of one phase of a run, or of one kind of request in a mix.
@@ -80,7 +80,7 @@ pub struct Report {
 
 impl Report {
     /// Creates the report of the operation `name`.
-    pub fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: Usage) -> Report {
+    pub fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: ResourceUse) -> Report {
         let mut report = Report {
             operation: name.to_owned(),
             endpoints: pool.endpoints().iter().map(ToString::to_string).collect(),
@@ -100,7 +100,7 @@ impl Report {
     }
 
     /// Creates a report of watch events. The puts that caused them are its part.
-    pub fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: Usage) -> Report {
+    pub fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: ResourceUse) -> Report {
         let run = Run { tally: events.tally, elapsed: events.elapsed, ..puts };
         let mut report = Report { counts_events: true, ..Report::new(name, pool, load, &run, used) };
         report.parts.push(Part::new("Puts", &puts.tally, puts.elapsed));
@@ -109,7 +109,7 @@ impl Report {
     }
 
     /// Sets the processor time per request, and the memory.
-    pub fn set_usage(&mut self, used: Usage) {
+    pub fn set_usage(&mut self, used: ResourceUse) {
         let requests = self.figures.requests.max(1) as f64;
         let per_request = |time: Duration| rounded(time.as_secs_f64() * 1e6 / requests, 2);
         self.generator_cpu_us_per_request = per_request(used.generator);
@@ -234,7 +234,7 @@ mod tests {
             figures: tally().figures(Duration::from_secs(2)),
             ..Report::default()
         };
-        report.set_usage(Usage { generator: Duration::from_millis(1003), ..Usage::default() });
+        report.set_usage(ResourceUse { generator: Duration::from_millis(1003), ..ResourceUse::default() });
         report.add_errors(&tally());
         report
     }

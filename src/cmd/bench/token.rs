@@ -11,16 +11,16 @@ use super::failure::Failure;
 /// Refusals after which a request may succeed with a new token.
 const REFUSALS: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
 
-pub struct Token {
+pub struct AuthToken {
     login: Bytes,
     current: RefCell<Option<HeaderValue>>,
     renewing: Mutex<()>,
 }
 
-impl Token {
+impl AuthToken {
     /// `login` is the framed request that logs in.
-    pub fn new(login: Bytes) -> Token {
-        Token { login, current: RefCell::default(), renewing: Mutex::default() }
+    pub fn new(login: Bytes) -> AuthToken {
+        AuthToken { login, current: RefCell::default(), renewing: Mutex::default() }
     }
 
     /// Returns the token. There is none while authentication is disabled.

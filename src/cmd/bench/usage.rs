@@ -15,7 +15,7 @@ use super::{
 
 /// What a run has used.
 #[derive(Clone, Debug, Default)]
-pub struct Usage {
+pub struct ResourceUse {
     /// Processor time of the generator.
     pub generator: Duration,
     pub server: Option<ServerUsage>,
@@ -27,7 +27,7 @@ pub struct Usage {
 pub struct Meter<'a> {
     pool: &'a Pool,
     load: &'a Load,
-    start: Usage,
+    start: ResourceUse,
 }
 
 impl<'a> Meter<'a> {
@@ -37,19 +37,19 @@ impl<'a> Meter<'a> {
     /// A process does not exist. Unreadable metrics are only noted in the result.
     pub async fn start(pool: &'a Pool, load: &'a Load) -> anyhow::Result<Meter<'a>> {
         let servers = read_servers(pool, load).await?;
-        Ok(Meter { pool, load, start: Usage { generator: own_cpu(), ..servers } })
+        Ok(Meter { pool, load, start: ResourceUse { generator: own_cpu(), ..servers } })
     }
 
     /// Returns the processor time since the start, and the current memory.
     ///
     /// # Errors
     /// One of the processes has ended.
-    pub async fn used(self) -> anyhow::Result<Usage> {
+    pub async fn used(self) -> anyhow::Result<ResourceUse> {
         let generator = own_cpu().saturating_sub(self.start.generator);
-        let Some(start) = self.start.server else { return Ok(Usage { generator, ..self.start }) };
+        let Some(start) = self.start.server else { return Ok(ResourceUse { generator, ..self.start }) };
         let now = read_servers(self.pool, self.load).await?;
         let server = now.server.map(|now| ServerUsage { cpu: now.cpu.saturating_sub(start.cpu), ..now });
-        Ok(Usage { generator, server, ..now })
+        Ok(ResourceUse { generator, server, ..now })
     }
 }
 
@@ -59,14 +59,14 @@ pub fn own_cpu() -> Duration {
     Duration::new(own.tv_sec.unsigned_abs(), own.tv_nsec as u32)
 }
 
-async fn read_servers(pool: &Pool, load: &Load) -> anyhow::Result<Usage> {
+async fn read_servers(pool: &Pool, load: &Load) -> anyhow::Result<ResourceUse> {
     let mut servers = load.server_pids.iter().map(|&pid| read_process(pid)).collect::<anyhow::Result<Vec<_>>>()?;
     if servers.is_empty() && !load.as_benchmark {
         let tls = load.tls.as_ref();
         for endpoint in pool.endpoints() {
             match Box::pin(metrics::read(&endpoint.url(tls), tls, load.dial_timeout)).await {
                 Ok(server) => servers.push(server),
-                Err(error) => return Ok(Usage { not_measured: Some(format!("{error:#}")), ..Usage::default() }),
+                Err(error) => return Ok(ResourceUse { not_measured: Some(format!("{error:#}")), ..ResourceUse::default() }),
             }
         }
     }
@@ -74,7 +74,7 @@ async fn read_servers(pool: &Pool, load: &Load) -> anyhow::Result<Usage> {
         cpu: a.cpu.saturating_add(b.cpu),
         memory_bytes: a.memory_bytes.saturating_add(b.memory_bytes),
     };
-    Ok(Usage { server: servers.into_iter().reduce(sum), ..Usage::default() })
+    Ok(ResourceUse { server: servers.into_iter().reduce(sum), ..ResourceUse::default() })
 }
 
 fn read_process(pid: u32) -> anyhow::Result<ServerUsage> {

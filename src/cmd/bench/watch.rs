@@ -147,8 +147,8 @@ impl WatchArgs {
             while !created {
                 let mut seen = Ok(());
                 let mut each = |message: &[u8]| match scan(message, |_| ()) {
-                    Ok(Kind::Canceled) => seen = Err(Failure::Protocol("the server cancelled a watcher".to_owned())),
-                    Ok(kind) => created |= kind == Kind::Created,
+                    Ok(MessageKind::Canceled) => seen = Err(Failure::Protocol("the server cancelled a watcher".to_owned())),
+                    Ok(kind) => created |= kind == MessageKind::Created,
                     Err(e) => seen = Err(Failure::Protocol(e.to_string())),
                 };
                 let received = tokio::time::timeout(load.timeout, stream.incoming.receive(&mut each)).await;
@@ -241,8 +241,8 @@ impl Stream {
                     last_event.set(now);
                 });
                 match kind {
-                    Ok(Kind::Canceled) => broken = Some("the server cancelled a watcher".to_owned()),
-                    Ok(Kind::Created | Kind::Events) => {}
+                    Ok(MessageKind::Canceled) => broken = Some("the server cancelled a watcher".to_owned()),
+                    Ok(MessageKind::Created | MessageKind::Events) => {}
                     Err(e) => broken = Some(e.to_string()),
                 }
             };
@@ -258,7 +258,7 @@ impl Stream {
 
 /// The kind of a message on a watch stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum MessageKind {
     Created,
     Canceled,
     /// Events, or a progress notification without events.
@@ -266,12 +266,12 @@ enum Kind {
 }
 
 /// Scans a `WatchResponse` without decoding it, and passes the timestamp of each event to `each`.
-fn scan(message: &[u8], mut each: impl FnMut(u64)) -> Result<Kind, DecodeError> {
-    let mut kind = Kind::Events;
+fn scan(message: &[u8], mut each: impl FnMut(u64)) -> Result<MessageKind, DecodeError> {
+    let mut kind = MessageKind::Events;
     fields(message, |tag, field| {
         match (tag, field) {
-            (3, Field::Varint(1)) if kind == Kind::Events => kind = Kind::Created,
-            (4, Field::Varint(1)) => kind = Kind::Canceled,
+            (3, Field::Varint(1)) if kind == MessageKind::Events => kind = MessageKind::Created,
+            (4, Field::Varint(1)) => kind = MessageKind::Canceled,
             (11, Field::Bytes(event)) => {
                 let mut stamp = None;
                 fields(event, |tag, field| match (tag, field) {
@@ -394,7 +394,7 @@ mod tests {
         Event { kv: Some(kv.clone()), prev_kv: Some(kv), ..Event::default() }
     }
 
-    fn scanned(response: &WatchResponse) -> (Kind, Vec<u64>) {
+    fn scanned(response: &WatchResponse) -> (MessageKind, Vec<u64>) {
         let mut stamps = Vec::new();
         let kind = scan(&response.encode_to_vec(), |stamp| stamps.push(stamp)).unwrap();
         (kind, stamps)
@@ -408,12 +408,12 @@ mod tests {
             events: vec![event(&7u64.to_be_bytes()), event(b"short"), event(&[0, 0, 0, 0, 0, 0, 1, 0, b'x'])],
             ..WatchResponse::default()
         };
-        assert_eq!(scanned(&response), (Kind::Events, vec![7, 256]));
+        assert_eq!(scanned(&response), (MessageKind::Events, vec![7, 256]));
         response.events.clear();
         response.created = true;
-        assert_eq!(scanned(&response), (Kind::Created, vec![]));
+        assert_eq!(scanned(&response), (MessageKind::Created, vec![]));
         response.canceled = true;
-        assert_eq!(scanned(&response), (Kind::Canceled, vec![]));
+        assert_eq!(scanned(&response), (MessageKind::Canceled, vec![]));
     }
 
     #[test]

@@ -35,7 +35,7 @@ use tokio::{
     time::{Instant, Sleep},
 };
 
-use super::{failure::Failure, method, token::Token};
+use super::{failure::Failure, method, token::AuthToken};
 use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
@@ -94,27 +94,31 @@ impl fmt::Display for Endpoint {
 }
 
 /// One HTTP/2 connection. A task of the runtime moves its frames until the last caller is dropped.
-pub struct Link {
+pub struct Http2Connection {
     sender: SendRequest<Bytes>,
     endpoint: Endpoint,
     /// The URL with its scheme.
     url: String,
 }
 
-impl Link {
+impl Http2Connection {
     /// Connects and waits for the response to a ping, so that other protocols are detected here.
     ///
     /// # Errors
     /// With the name of the endpoint: connection refused, unknown host, not HTTP/2, or no response
     /// within `time_limit`.
-    pub async fn connect(endpoint: &Endpoint, time_limit: Duration, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<Link> {
-        match tokio::time::timeout(time_limit, Link::handshake(endpoint, tls)).await {
+    pub async fn connect(
+        endpoint: &Endpoint,
+        time_limit: Duration,
+        tls: Option<&Arc<ClientTls>>,
+    ) -> anyhow::Result<Http2Connection> {
+        match tokio::time::timeout(time_limit, Http2Connection::handshake(endpoint, tls)).await {
             Ok(link) => link.with_context(|| format!("cannot connect to {endpoint}")),
             Err(_) => Err(anyhow!("cannot connect to {endpoint}: no answer within {time_limit:?}")),
         }
     }
 
-    async fn handshake(endpoint: &Endpoint, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<Link> {
+    async fn handshake(endpoint: &Endpoint, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<Http2Connection> {
         let url = endpoint.url(tls);
         let stream = Connector::new(&url, tls)?.connect().await?;
         let (sender, mut connection) = h2::client::Builder::new()
@@ -138,7 +142,7 @@ impl Link {
         // Each caller notices a broken connection on its own stream, so the task has nothing to
         // report.
         tokio::spawn(async move { connection.await.unwrap_or_default() });
-        Ok(Link { sender, endpoint: endpoint.clone(), url })
+        Ok(Http2Connection { sender, endpoint: endpoint.clone(), url })
     }
 
     /// The server at the other end.
@@ -148,7 +152,7 @@ impl Link {
 
     /// A caller of the method at `path`, such as `/etcdserverpb.KV/Put`. Each call may take
     /// `time_limit`.
-    pub fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<Token>>) -> Caller {
+    pub fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<AuthToken>>) -> MethodClient {
         let uri = format!("{}{path}", self.url);
         let request = Request::post(uri)
             .version(http::Version::HTTP_2)
@@ -156,7 +160,7 @@ impl Link {
             .header(header::TE, "trailers")
             .body(())
             .expect("an endpoint that has been connected to is a valid authority");
-        Caller {
+        MethodClient {
             sender: self.sender.clone(),
             request,
             token,
@@ -167,22 +171,22 @@ impl Link {
 }
 
 /// Calls one method, one call at a time.
-pub struct Caller {
+pub struct MethodClient {
     sender: SendRequest<Bytes>,
     request: Request<()>,
-    token: Option<Rc<Token>>,
+    token: Option<Rc<AuthToken>>,
     time_limit: TimeLimit,
     endpoint: Endpoint,
 }
 
-impl Caller {
+impl MethodClient {
     /// Sends `framed` (see [`frame`]) as the only message and waits for the status. The content of
     /// the response is ignored.
     pub async fn call(&mut self, framed: Bytes) -> Result<(), Failure> {
         self.exchange(framed, None).await
     }
 
-    /// Like [`Caller::call`], but decodes the one message of the response.
+    /// Like [`MethodClient::call`], but decodes the one message of the response.
     pub async fn call_for<M: Message + Default>(&mut self, framed: Bytes) -> Result<M, Failure> {
         let mut answer = BytesMut::new();
         self.exchange(framed, Some(&mut answer)).await?;
@@ -194,7 +198,7 @@ impl Caller {
         let Some(token) = self.token.clone() else { return self.send(self.head(), framed, answer).await };
         let used = token.current();
         match self.send(self.head(), framed.clone(), answer.as_deref_mut()).await {
-            Err(failure) if Token::is_refused(&failure) => {
+            Err(failure) if AuthToken::is_refused(&failure) => {
                 Box::pin(token.renew(used, async |login| self.authenticate(login).await)).await?;
                 self.send(self.head(), framed, answer).await
             }
@@ -222,14 +226,14 @@ impl Caller {
     }
 
     async fn send(&mut self, head: Request<()>, framed: Bytes, answer: Option<&mut BytesMut>) -> Result<(), Failure> {
-        let Caller { sender, time_limit, endpoint, .. } = self;
+        let MethodClient { sender, time_limit, endpoint, .. } = self;
         time_limit.apply(pin!(exchange(sender, head, framed, answer))).await?.map_err(|error| error.into_failure(endpoint))
     }
 
     /// Opens a bidirectional stream.
     pub async fn open(&mut self) -> Result<(Outgoing, Incoming), Failure> {
         let head = self.head();
-        let Caller { sender, time_limit, endpoint, .. } = self;
+        let MethodClient { sender, time_limit, endpoint, .. } = self;
         let opened = async {
             poll_fn(|cx| sender.poll_ready(cx)).await?;
             Ok::<_, CallError>(sender.send_request(head, false)?)

@@ -13,14 +13,14 @@ use quorate_core::offline::backup::{self, BackupContents};
 use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
-pub struct SnapshotKeys {
+pub struct BackupKeys {
     /// The offset and length of each key's value.
     index: BTreeMap<Bytes, (u64, usize)>,
     values: File,
     length: u64,
 }
 
-impl SnapshotKeys {
+impl BackupKeys {
     /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
     pub fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
         backup::status(path).map_err(failure)?;

@@ -11,7 +11,7 @@ use super::support::{
     keys::{progress, requests::with_prefix, scan::Scan, text_diff},
     output::{self, Cell, List, Output, row},
 };
-use backup_keys::SnapshotKeys;
+use backup_keys::BackupKeys;
 use bytes::Bytes;
 use console::{Color, style};
 use quorate_proto::mvccpb::KeyValue;
@@ -61,7 +61,7 @@ impl Args {
             endpoints => Client::new(&Global { endpoints: endpoints.to_vec(), ..global.clone() })?,
         };
         let mut old_side = match &self.from_snapshot {
-            Some(path) => OldSide::Snapshot(SnapshotKeys::read(path, &prefix)?),
+            Some(path) => OldSide::Snapshot(BackupKeys::read(path, &prefix)?),
             None => OldSide::Cluster(Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?),
         };
         let mut new_side = Scan::start(client, with_prefix(&prefix, self.to_rev)).await?;
@@ -108,7 +108,7 @@ impl Args {
 
 enum OldSide<'c> {
     Cluster(Scan<'c>),
-    Snapshot(SnapshotKeys),
+    Snapshot(BackupKeys),
 }
 
 impl OldSide<'_> {

@@ -41,7 +41,7 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 enum Verb {
     #[command(subcommand)]
-    Snapshot(Snapshot),
+    Snapshot(SnapshotVerb),
     Hashkv(hashkv::Args),
     Defrag(defrag::Offline),
     Migrate(migrate::Args),
@@ -53,7 +53,7 @@ enum Verb {
 
 /// Print the summary of a snapshot, or make a new cluster from it
 #[derive(Debug, Subcommand)]
-enum Snapshot {
+enum SnapshotVerb {
     Status(status::Args),
     Restore(restore::Args),
 }
@@ -70,8 +70,8 @@ impl Cli {
             _ => {}
         }
         match self.verb {
-            Verb::Snapshot(Snapshot::Status(args)) => args.run(&output)?,
-            Verb::Snapshot(Snapshot::Restore(args)) => args.run(&output)?,
+            Verb::Snapshot(SnapshotVerb::Status(args)) => args.run(&output)?,
+            Verb::Snapshot(SnapshotVerb::Restore(args)) => args.run(&output)?,
             Verb::Hashkv(args) => args.run(&output)?,
             Verb::Defrag(args) => args.run(&output)?,
             Verb::Migrate(args) => args.run()?,

@@ -10,14 +10,14 @@ use std::{
 
 use bytes::Bytes;
 
-use super::wire::Caller;
+use super::wire::CallerMetadata;
 
 /// Limits of the cache. The oldest entries are removed to keep them.
 const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// A caller and its encoded request.
-pub type Name = (Caller, Bytes);
+pub type Name = (CallerMetadata, Bytes);
 
 #[derive(Default)]
 pub struct Cache {
@@ -132,7 +132,7 @@ mod tests {
     const LIFETIME: Duration = Duration::from_secs(1);
 
     fn name(key: usize) -> Name {
-        (Caller::default(), key.to_string().into())
+        (CallerMetadata::default(), key.to_string().into())
     }
 
     fn keys(key: usize) -> Keys {

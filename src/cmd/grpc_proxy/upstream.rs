@@ -54,12 +54,12 @@ const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
 /// The members, with the one in use first.
 pub struct Upstream {
-    links: Mutex<Vec<Arc<Link>>>,
+    links: Mutex<Vec<Arc<MemberConnections>>>,
     check_now: Notify,
 }
 
 /// The connections to one member. They are opened when they are needed.
-pub struct Link {
+pub struct MemberConnections {
     pub url: String,
     pub connector: Connector,
     client: Grpc<Channel>,
@@ -72,11 +72,11 @@ impl Upstream {
     /// Begins with a random member, so that several proxies spread their load.
     pub fn new(flags: &Flags, mut endpoints: Vec<String>) -> anyhow::Result<Self> {
         endpoints.shuffle(&mut rand::rng());
-        let links = endpoints.iter().map(|endpoint| Link::new(flags, endpoint)).collect::<Result<_, _>>()?;
+        let links = endpoints.iter().map(|endpoint| MemberConnections::new(flags, endpoint)).collect::<Result<_, _>>()?;
         Ok(Self { links: Mutex::new(links), check_now: Notify::new() })
     }
 
-    pub fn current(&self) -> Arc<Link> {
+    pub fn current(&self) -> Arc<MemberConnections> {
         Arc::clone(&self.links.lock()[0])
     }
 
@@ -96,14 +96,14 @@ impl Upstream {
         &self,
         call: &Call,
         requests: &mut (dyn FnMut() -> BoxStream<'static, Bytes> + Send),
-    ) -> Result<(Arc<Link>, Streaming<Bytes>), Status> {
+    ) -> Result<(Arc<MemberConnections>, Streaming<Bytes>), Status> {
         let deadline = Instant::now() + DIAL_TIMEOUT;
         let is_read = matches!(call.method(), "Range" | "RangeStream" | "Watch");
         loop {
             let link = self.current();
             let status = match link.open(call, requests()).await {
                 Ok(responses) => return Ok((link, responses)),
-                Err(status) if rpc_error::is_transport(&status) => status,
+                Err(status) if rpc_error::is_connection_error(&status) => status,
                 Err(status) => return Err(status),
             };
             self.check_now.notify_one();
@@ -166,7 +166,7 @@ impl Upstream {
         let mut links = self.links.lock();
         for url in &urls {
             if links.iter().all(|link| link.url != *url) {
-                links.push(Link::new(flags, url)?);
+                links.push(MemberConnections::new(flags, url)?);
                 tracing::info!(endpoint = url, "added an endpoint");
             }
         }
@@ -177,7 +177,7 @@ impl Upstream {
     }
 }
 
-impl Link {
+impl MemberConnections {
     fn new(flags: &Flags, endpoint: &str) -> anyhow::Result<Arc<Self>> {
         let url = address(endpoint, flags.dials_with_tls()).map_err(|error| anyhow!("{error}"))?;
         let tls = (url.starts_with("https:") || url.starts_with("unixs:")).then(|| flags.client_tls()).transpose()?;
@@ -240,7 +240,7 @@ impl stream::Stream for Requests {
 pub fn for_client(status: Status) -> Status {
     if status.message() == tonic::TimeoutExpired(()).to_string() {
         Status::deadline_exceeded("context deadline exceeded")
-    } else if rpc_error::is_transport(&status) {
+    } else if rpc_error::is_connection_error(&status) {
         Status::unavailable(format!("the proxy has no connection to the cluster: {}", status.message()))
     } else {
         status

@@ -29,7 +29,7 @@ pub struct Call {
 
 /// The metadata that can change a response. Calls share responses only if it is equal.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Caller([Option<Vec<u8>>; 3]);
+pub struct CallerMetadata([Option<Vec<u8>>; 3]);
 
 impl Call {
     /// Creates a call of the proxy itself.
@@ -42,8 +42,10 @@ impl Call {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 
-    pub fn caller(&self) -> Caller {
-        Caller([CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER].map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())))
+    pub fn caller(&self) -> CallerMetadata {
+        CallerMetadata(
+            [CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER].map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())),
+        )
     }
 }
 

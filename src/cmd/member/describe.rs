@@ -1,9 +1,9 @@
 //! Describes steps as text, with the votes before and after: for progress on stderr and for dry
 //! runs.
 
-use super::plan::{Goal, NewMember, Refusal, Step, UNASSIGNED_ID, after, plan};
+use super::plan::{Goal, NewMember, Obstacle, Step, UNASSIGNED_ID, after, plan};
 use crate::cmd::support::{
-    cluster::view::{MemberView, Tally, View},
+    cluster::view::{MemberView, View, VoteCount},
     output::{PlanStep, Votes},
 };
 
@@ -32,12 +32,12 @@ pub fn new_member(goal: &Goal) -> Option<&NewMember> {
 }
 
 /// The votes in the form for output.
-pub fn votes(tally: Tally) -> Votes {
+pub fn votes(tally: VoteCount) -> Votes {
     Votes { voters: tally.voters, quorum: tally.quorum(), healthy: tally.healthy }
 }
 
 /// `voters 3 → 4, quorum 2 → 3, healthy 3 → 4`.
-pub fn change(before: Tally, after: Tally) -> String {
+pub fn change(before: VoteCount, after: VoteCount) -> String {
     format!(
         "voters {} → {}, quorum {} → {}, healthy {} → {}",
         before.voters,
@@ -82,7 +82,7 @@ pub fn step(view: &View, goal: &Goal, step: Step) -> String {
 
 /// All steps to the goal, assuming that each succeeds. If they lead to a refusal, it is returned
 /// too.
-pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Refusal>) {
+pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) {
     let mut steps = Vec::new();
     let mut view = view.clone();
     for _ in 0..STEPS_MAX {

@@ -2,7 +2,7 @@
 
 use super::{
     describe,
-    plan::{Goal, Refusal},
+    plan::{Goal, Obstacle},
 };
 use crate::cmd::support::{
     client::RpcError,
@@ -66,7 +66,7 @@ pub fn classify(error: &RpcError) -> FailureKind {
         return FailureKind::Unhealthy;
     }
     let lost = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled);
-    if lost || rpc_error::is_transport(status) { FailureKind::Transient } else { FailureKind::Final }
+    if lost || rpc_error::is_connection_error(status) { FailureKind::Transient } else { FailureKind::Final }
 }
 
 /// Explains a refusal by a server, with a remedy.
@@ -94,20 +94,20 @@ pub fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliErr
 }
 
 /// Explains a refusal of the plan, with a remedy.
-pub fn explain_refusal(view: &View, refusal: &Refusal) -> CliError {
+pub fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
     let cli = CliError::new(Kind::General, refusal.to_string());
     match refusal {
-        Refusal::QuorumLost { .. } => {
+        Obstacle::QuorumLost { .. } => {
             let unhealthy = describe::unhealthy(view);
             let reason = if unhealthy.is_empty() { String::new() } else { format!("Not healthy: {}. ", unhealthy.join(", ")) };
             cli.hint(format!("{reason}Bring members back or add others first"))
         }
-        Refusal::LastVoter { .. } => cli.hint("Add another member first"),
-        Refusal::NameTaken { .. } => cli.hint("Choose another name for the new member"),
-        Refusal::OtherName { .. } => cli.hint("Check the peer URLs; each member has its own"),
-        Refusal::UrlTaken { .. } => cli.hint("Check the peer URLs, or remove that member first"),
-        Refusal::OtherLearner { .. } => cli.hint("Promote or remove the learner first, or use member remove and member add"),
-        Refusal::UnknownOld { new, .. } => cli.hint(format!(
+        Obstacle::LastVoter { .. } => cli.hint("Add another member first"),
+        Obstacle::NameTaken { .. } => cli.hint("Choose another name for the new member"),
+        Obstacle::OtherName { .. } => cli.hint("Check the peer URLs; each member has its own"),
+        Obstacle::UrlTaken { .. } => cli.hint("Check the peer URLs, or remove that member first"),
+        Obstacle::OtherLearner { .. } => cli.hint("Promote or remove the learner first, or use member remove and member add"),
+        Obstacle::UnknownOld { new, .. } => cli.hint(format!(
             "Check the id or name. If it was removed before, continue with: quorate member add {} --peer-urls={} --wait",
             new.name,
             new.peer_urls.join(",")

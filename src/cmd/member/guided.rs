@@ -11,7 +11,7 @@
 use super::{
     describe,
     failures::{self, FailureKind},
-    plan::{Goal, Refusal, Step, after, plan},
+    plan::{Goal, Obstacle, Step, after, plan},
 };
 use crate::cmd::support::{
     client::{Client, Retry, RpcError},
@@ -127,7 +127,7 @@ fn dry_run(output: &Output, view: &View, goal: &Goal) -> Result<(), CliError> {
     output.print(Reply::Plan(&steps))?;
     match refusal {
         None => Ok(()),
-        Some(refusal) => Err(failures::explain_refusal(view, &refusal)),
+        Some(refusal) => Err(failures::explain_obstacle(view, &refusal)),
     }
 }
 
@@ -167,11 +167,11 @@ impl GuidedChange {
             let step = match plan(&cluster.view, &self.goal, self.leader_moves < LEADER_MOVES_MAX) {
                 Ok(step) => Some(step),
                 // After the first step, the command waits for a voter that happens to restart.
-                Err(refusal @ Refusal::QuorumLost { .. }) if !is_first && Instant::now() < self.deadline => {
+                Err(refusal @ Obstacle::QuorumLost { .. }) if !is_first && Instant::now() < self.deadline => {
                     self.report_once(Step::AwaitQuorum, refusal.to_string());
                     None
                 }
-                Err(refusal) => return Err(failures::explain_refusal(&cluster.view, &refusal)),
+                Err(refusal) => return Err(failures::explain_obstacle(&cluster.view, &refusal)),
             };
             is_first = false;
             if let Some(step) = step {
@@ -214,7 +214,7 @@ impl GuidedChange {
 
     /// Executes a step. Returns whether it changed the membership. Waits need no action here: the
     /// next status shows whether they are over.
-    async fn execute(&mut self, cluster: &ClusterStatus, step: Step) -> Result<bool, CallError> {
+    async fn execute(&mut self, cluster: &ClusterStatus, step: Step) -> Result<bool, StepError> {
         let client = self.collector.client();
         match step {
             Step::AddLearner => {
@@ -253,14 +253,14 @@ impl GuidedChange {
                 // such step.
                 let status = cluster.view.get(from).and_then(|leader| leader.status());
                 let Some(status) = status else { return Ok(false) };
-                let leader = self.collector.client_of(&status.endpoint).map_err(CallError::Output)?;
+                let leader = self.collector.client_of(&status.endpoint).map_err(StepError::Output)?;
                 let request = MoveLeaderRequest { target_id: to };
                 leader
                     .call(Retry::AtMostOnce, request, async |connection, request| {
                         connection.maintenance().move_leader(request).await
                     })
                     .await
-                    .map_err(CallError::Rpc)?;
+                    .map_err(StepError::Rpc)?;
                 return Ok(false);
             }
             Step::ConfirmDown(_)
@@ -277,10 +277,10 @@ impl GuidedChange {
 
     /// Decides whether to continue after a failed step. The next status shows whether it took
     /// effect.
-    fn handle_failure(&mut self, view: &View, step: Step, error: CallError) -> Result<(), CliError> {
+    fn handle_failure(&mut self, view: &View, step: Step, error: StepError) -> Result<(), CliError> {
         let error = match error {
-            CallError::Output(error) => return Err(error),
-            CallError::Rpc(error) => error,
+            StepError::Output(error) => return Err(error),
+            StepError::Rpc(error) => error,
         };
         // A leader that does not transfer leadership is removed while it leads.
         if matches!(step, Step::MoveLeader { .. }) {
@@ -369,13 +369,13 @@ impl GuidedChange {
 }
 
 /// Why a step failed.
-enum CallError {
+enum StepError {
     Rpc(RpcError),
     /// The result could not be printed, or no client could be created.
     Output(CliError),
 }
 
-impl From<CliError> for CallError {
+impl From<CliError> for StepError {
     fn from(error: CliError) -> Self {
         Self::Output(error)
     }
@@ -383,11 +383,11 @@ impl From<CliError> for CallError {
 
 /// Wraps the failure of a request. If the connection seems dead, the next request uses another
 /// endpoint.
-fn call_failed(client: &Client, error: RpcError) -> CallError {
+fn call_failed(client: &Client, error: RpcError) -> StepError {
     if matches!(error, RpcError::Deadline { .. }) || failures::classify(&error) == FailureKind::Transient {
         client.fail_over(&error.to_string());
     }
-    CallError::Rpc(error)
+    StepError::Rpc(error)
 }
 
 fn same_urls(member: &Member, sorted: &[String]) -> bool {

@@ -22,7 +22,7 @@
 //! alike for removed ids and for ids that never existed. Adding a member by mistake is worse than
 //! asking, so there the operator is asked, with the command that continues.
 
-use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, Tally, View};
+use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, View, VoteCount};
 
 /// A learner is promoted when it lags by at most this many entries. The leader keeps as many for
 /// members that lag, so that no snapshot is needed. Source: etcd's catch-up entries.
@@ -90,10 +90,10 @@ pub enum Step {
 
 /// Why a goal cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum Obstacle {
     /// The remaining members would have no quorum.
     #[error("removing {who} would lose the quorum: now {before}; then {after}")]
-    QuorumLost { who: String, before: Tally, after: Tally },
+    QuorumLost { who: String, before: VoteCount, after: VoteCount },
     /// A cluster needs at least one voter.
     #[error("{who} is the only voting member: a cluster needs at least one")]
     LastVoter { who: String },
@@ -122,21 +122,21 @@ pub enum Refusal {
 /// and promoted.
 ///
 /// # Errors
-/// [`Refusal::UnknownOld`] otherwise: `old` is most likely a mistake. As [`plan`] if another member
+/// [`Obstacle::UnknownOld`] otherwise: `old` is most likely a mistake. As [`plan`] if another member
 /// has the new member's name or peer URLs.
-pub fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, Refusal> {
+pub fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, Obstacle> {
     if find_new_member(view, &new, None)?.is_some() || was_removed {
         return Ok(Goal::Add(new));
     }
-    Err(Refusal::UnknownOld { old: old.to_owned(), new, known: view.members.iter().map(MemberView::title).collect() })
+    Err(Obstacle::UnknownOld { old: old.to_owned(), new, known: view.members.iter().map(MemberView::title).collect() })
 }
 
 /// The next step towards `goal`. `may_move_leader` allows to move leadership before a leader is
 /// removed. Without it, the other members elect a new leader after the removal.
 ///
 /// # Errors
-/// [`Refusal`], before any unsafe step.
-pub fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Refusal> {
+/// [`Obstacle`], before any unsafe step.
+pub fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Obstacle> {
     match goal {
         Goal::Add(new) => match find_new_member(view, new, None)? {
             None => Ok(Step::AddLearner),
@@ -164,12 +164,12 @@ fn replacement(
     new: &NewMember,
     present: Option<&MemberView>,
     may_move_leader: bool,
-) -> Result<Step, Refusal> {
+) -> Result<Step, Obstacle> {
     let takes_over = old.peer_urls.iter().any(|url| new.peer_urls.contains(url));
     let first = takes_over || old.is_learner;
     let remove_first = || match view.members.iter().find(|member| member.is_learner) {
         Some(learner) if present.is_none() && !old.is_learner => {
-            Err(Refusal::OtherLearner { learner: learner.title(), old: old.title() })
+            Err(Obstacle::OtherLearner { learner: learner.title(), old: old.title() })
         }
         _ => removal(view, old, false, may_move_leader),
     };
@@ -194,19 +194,19 @@ fn replacement(
 
 /// The new member, if it is in the cluster. The name and URLs of `old`, which it replaces, may be
 /// the same.
-fn find_new_member<'v>(view: &'v View, new: &NewMember, old: Option<&MemberView>) -> Result<Option<&'v MemberView>, Refusal> {
+fn find_new_member<'v>(view: &'v View, new: &NewMember, old: Option<&MemberView>) -> Result<Option<&'v MemberView>, Obstacle> {
     let others = || view.members.iter().filter(|member| Some(member.id) != old.map(|old| old.id));
     let found = others().find(|member| member.peer_urls == new.peer_urls);
     if let Some(member) = found {
         if member.is_started() && member.name != new.name {
             let peer_urls = new.peer_urls.join(",");
-            return Err(Refusal::OtherName { who: member.title(), wanted: new.name.clone(), peer_urls });
+            return Err(Obstacle::OtherName { who: member.title(), wanted: new.name.clone(), peer_urls });
         }
         return Ok(Some(member));
     }
     for member in others() {
         if let Some(url) = member.peer_urls.iter().find(|url| new.peer_urls.contains(url)) {
-            return Err(Refusal::UrlTaken { url: url.clone(), who: member.title() });
+            return Err(Obstacle::UrlTaken { url: url.clone(), who: member.title() });
         }
         if member.name == new.name {
             return Err(name_taken(member));
@@ -215,8 +215,8 @@ fn find_new_member<'v>(view: &'v View, new: &NewMember, old: Option<&MemberView>
     Ok(None)
 }
 
-fn name_taken(member: &MemberView) -> Refusal {
-    Refusal::NameTaken { name: member.name.clone(), id: member.id, peer_urls: member.peer_urls.join(",") }
+fn name_taken(member: &MemberView) -> Obstacle {
+    Obstacle::NameTaken { name: member.name.clone(), id: member.id, peer_urls: member.peer_urls.join(",") }
 }
 
 /// The next step for a member that was added, until it votes.
@@ -241,20 +241,20 @@ fn next_step_to_vote(view: &View, member: &MemberView, votes: bool) -> Step {
     }
 }
 
-fn removal(view: &View, member: &MemberView, even_if_quorum_is_lost: bool, may_move_leader: bool) -> Result<Step, Refusal> {
+fn removal(view: &View, member: &MemberView, even_if_quorum_is_lost: bool, may_move_leader: bool) -> Result<Step, Obstacle> {
     if member.is_learner {
         return Ok(Step::Remove(member.id));
     }
     let (before, after) = (view.tally(), view.tally_without(member));
     if !even_if_quorum_is_lost {
         if after.voters == 0 {
-            return Err(Refusal::LastVoter { who: member.title() });
+            return Err(Obstacle::LastVoter { who: member.title() });
         }
         if view.leader().is_none() && before.healthy == 0 && view.voters().any(|voter| voter.status().is_some()) {
             return Ok(Step::AwaitLeader);
         }
         if !after.has_quorum() {
-            return Err(Refusal::QuorumLost { who: member.title(), before, after });
+            return Err(Obstacle::QuorumLost { who: member.title(), before, after });
         }
     }
     if may_move_leader && view.leader() == Some(member.id) && member.status().is_some() {

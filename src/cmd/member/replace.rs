@@ -70,7 +70,7 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
         Found::Several => return Err(super::id::ambiguous_name(view, old)),
         Found::Missing => {
             let goal =
-                resume_replacement(view, old, new, was_removed).map_err(|refusal| failures::explain_refusal(view, &refusal))?;
+                resume_replacement(view, old, new, was_removed).map_err(|refusal| failures::explain_obstacle(view, &refusal))?;
             let why = if was_removed { "was removed" } else { "is assumed to be removed already, because the new member exists" };
             note(format_args!("no member has the id or name {old}: it {why}"));
             return Ok(goal);

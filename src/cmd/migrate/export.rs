@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    snapshot::{NewMember, save},
+    snapshot::{NewMemberArgs, save},
     support::{
         backup::{failure, one_path},
         context::Context,
@@ -33,7 +33,7 @@ pub struct Args {
     from_wal_dir: Option<PathBuf>,
 
     #[command(flatten)]
-    member: NewMember,
+    member: NewMemberArgs,
 }
 
 impl Args {

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::cmd::{
-    snapshot::restore::Target,
+    snapshot::restore::RestoreTarget,
     support::{backup::one_path, error::CliError, output::Output},
 };
 use quorate_core::offline::{backup::Source, recovery::DataPaths};
@@ -26,7 +26,7 @@ pub struct Args {
     from_wal_dir: Option<PathBuf>,
 
     #[command(flatten)]
-    target: Target,
+    target: RestoreTarget,
 }
 
 impl Args {

@@ -10,12 +10,12 @@ use super::{
     error::ConfigError,
     flag::{List, Support, TypedFlag},
     flags, gates,
-    settings::{Settings, Source},
+    settings::{Origin, Settings},
     tls, users,
 };
 use crate::cmd::support::{
     gotext::{from_nanos, parse_nanos},
-    logging::{Format, LogConfig, Output, Rotation},
+    logging::{LogConfig, LogFormat, LogOutput, Rotation},
     urls,
 };
 use quorate_core::{
@@ -43,19 +43,19 @@ const JOURNAL: &str = "systemd/journal";
 /// The configuration of the log. It is made first, so that all other errors reach the right
 /// outputs.
 pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
-    let mut outputs: Vec<Output> = Vec::new();
+    let mut outputs: Vec<LogOutput> = Vec::new();
     for name in settings.get(flags::LOG_OUTPUTS) {
         let output = match name.as_str() {
             "" => continue,
-            "default" | "stderr" | JOURNAL => Output::Stderr,
-            "stdout" => Output::Stdout,
-            path => Output::File(path.into()),
+            "default" | "stderr" | JOURNAL => LogOutput::Stderr,
+            "stdout" => LogOutput::Stdout,
+            path => LogOutput::File(path.into()),
         };
         if !outputs.contains(&output) {
             outputs.push(output);
         }
     }
-    let files = outputs.iter().filter(|output| matches!(output, Output::File(_))).count();
+    let files = outputs.iter().filter(|output| matches!(output, LogOutput::File(_))).count();
     let rotation = if settings.get(flags::ENABLE_LOG_ROTATION) {
         if files != 1 {
             return Err(ConfigError::RotationNeedsOneFile);
@@ -65,7 +65,7 @@ pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
         None
     };
     let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).expect("the flag takes only names of levels");
-    let format = if settings.get(flags::LOG_FORMAT) == "console" { Format::Console } else { Format::Json };
+    let format = if settings.get(flags::LOG_FORMAT) == "console" { LogFormat::Console } else { LogFormat::Json };
     Ok(LogConfig { level, format, outputs, rotation })
 }
 
@@ -182,7 +182,7 @@ fn refuse_missing(settings: &Settings) -> Result<(), ConfigError> {
     if settings.get(flags::COMPACT_HASH_CHECK_TIME).is_zero() {
         return Err(ConfigError::NotPositive(flags::COMPACT_HASH_CHECK_TIME.name));
     }
-    if settings.source(flags::LISTEN_CLIENT_URLS).is_some_and(|source| source != Source::File)
+    if settings.source(flags::LISTEN_CLIENT_URLS).is_some_and(|source| source != Origin::File)
         && settings.source(flags::ADVERTISE_CLIENT_URLS).is_none()
     {
         return Err(ConfigError::AdvertiseMissing);
@@ -568,7 +568,7 @@ mod tests {
         let rotation = Rotation { file_bytes_max: 1024 * 1024, age_days_max: 0, backups_max: 2, local_time: false };
         assert_eq!(config.rotation, Some(rotation));
         assert!(matches!(logs(&[rotate, "--log-outputs=/a", "--log-rotation-config-json={"]), Err(ConfigError::RotationJson(_))));
-        assert_eq!(logs(&["--log-outputs=systemd/journal"]).unwrap().outputs, [Output::Stderr]);
+        assert_eq!(logs(&["--log-outputs=systemd/journal"]).unwrap().outputs, [LogOutput::Stderr]);
     }
 
     #[test]

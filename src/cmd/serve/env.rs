@@ -11,7 +11,7 @@ use std::ffi::OsString;
 use super::{
     error::ConfigError,
     flags,
-    settings::{Settings, Source},
+    settings::{Origin, Settings},
 };
 
 /// Adds the environment variables to `settings`. Returns warnings to log.
@@ -30,16 +30,16 @@ pub fn apply(settings: &mut Settings, variables: impl Iterator<Item = (OsString,
             warnings.push(format!("unknown environment variable {name} is ignored"));
             continue;
         };
-        if settings.source(flag) == Some(Source::CommandLine) {
+        if settings.source(flag) == Some(Origin::CommandLine) {
             return Err(ConfigError::GivenTwice { flag: flag.name, variable: name });
         }
         let text = value.to_string_lossy();
-        let value = flag.kind.parse(&text).map_err(|expected| ConfigError::Environment {
+        let value = flag.syntax.parse(&text).map_err(|expected| ConfigError::Environment {
             variable: name,
             value: text.clone().into_owned(),
             expected,
         })?;
-        settings.set(flag, value, Source::Environment);
+        settings.set(flag, value, Origin::Environment);
     }
     Ok(warnings)
 }
@@ -61,12 +61,12 @@ mod tests {
         for flag in flags::shown() {
             let mut settings = Settings::default();
             let value = if flag.default.is_empty() { "http://h:1" } else { flag.default };
-            if flag.kind.parse(value).is_err() {
+            if flag.syntax.parse(value).is_err() {
                 continue; // a choice with the empty default alone
             }
             let warnings = apply(&mut settings, variables(&[(&flag.env_name(), value)])).unwrap();
             assert!(warnings.is_empty(), "{warnings:?}");
-            assert_eq!(settings.source(flag), Some(Source::Environment), "--{}", flag.name);
+            assert_eq!(settings.source(flag), Some(Origin::Environment), "--{}", flag.name);
         }
     }
 

@@ -11,9 +11,9 @@ use serde_norway::Value as Yaml;
 
 use super::{
     error::ConfigError,
-    flag::{Flag, Kind, Value},
+    flag::{Flag, Syntax, Value},
     flags,
-    settings::{Settings, Source},
+    settings::{Origin, Settings},
 };
 
 /// Largest configuration file, in bytes. Real ones have a few thousand.
@@ -56,7 +56,7 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
         let Some(key) = flag.file_key else { continue };
         if let Some(found) = look_up(&root, key).filter(|value| !value.is_null()) {
             let value = convert(flag, found).map_err(|expected| Problem::Value { key: key.to_owned(), expected })?;
-            settings.set(flag, value, Source::File);
+            settings.set(flag, value, Origin::File);
         }
     }
     let mut warnings = Vec::new();
@@ -73,21 +73,21 @@ fn look_up<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
 }
 
 fn convert(flag: &Flag, yaml: &Yaml) -> Result<Value, String> {
-    if let (Kind::Duration, Some(nanos)) = (flag.kind, yaml.as_i64()) {
+    if let (Syntax::Duration, Some(nanos)) = (flag.syntax, yaml.as_i64()) {
         return Ok(Value::Duration(nanos));
     }
-    let text = match (flag.kind, yaml) {
-        (Kind::Urls | Kind::List, Yaml::Sequence(items)) => {
+    let text = match (flag.syntax, yaml) {
+        (Syntax::Urls | Syntax::List, Yaml::Sequence(items)) => {
             items.iter().map(scalar).collect::<Option<Vec<_>>>().map(|items| items.join(","))
         }
-        (Kind::Text, Yaml::Mapping(pairs)) => {
+        (Syntax::Text, Yaml::Mapping(pairs)) => {
             let pairs = pairs.iter().map(|(key, value)| Some(format!("{}={}", scalar(key)?, scalar(value)?)));
             pairs.collect::<Option<Vec<_>>>().map(|pairs| pairs.join(","))
         }
         _ => scalar(yaml),
     };
     let text = text.ok_or_else(|| "expected a single value".to_owned())?;
-    flag.kind.parse(&text).map_err(|expected| format!("{expected}, found \"{text}\""))
+    flag.syntax.parse(&text).map_err(|expected| format!("{expected}, found \"{text}\""))
 }
 
 fn scalar(yaml: &Yaml) -> Option<String> {
@@ -166,9 +166,9 @@ feature-gates: {LeaseCheckpoint: true}
     #[test]
     fn every_default_is_accepted_in_the_file() {
         for (flag, key) in flags::shown().filter_map(|flag| Some((flag, flag.file_key?))) {
-            let value = match flag.kind {
-                Kind::Bool | Kind::Number { .. } => flag.default.to_owned(),
-                Kind::Duration => match flag.default_value() {
+            let value = match flag.syntax {
+                Syntax::Bool | Syntax::Number { .. } => flag.default.to_owned(),
+                Syntax::Duration => match flag.default_value() {
                     Value::Duration(nanos) => nanos.to_string(),
                     other => unreachable!("{other:?}"),
                 },

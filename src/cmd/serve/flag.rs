@@ -21,7 +21,7 @@ macro_rules! flags {
             pub const $constant: &super::flag::TypedFlag<$type> = &{
                 const NAME: [u8; stringify!($constant).len()] = super::flag::kebab_case(stringify!($constant));
                 let Ok(name) = str::from_utf8(&NAME) else { panic!("the name of a flag is ASCII") };
-                let flag = Flag::new(name, <$type as super::flag::FlagType>::KIND, $default, $help);
+                let flag = Flag::new(name, <$type as super::flag::FlagType>::SYNTAX, $default, $help);
                 super::flag::TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
             };
         )*)*
@@ -53,7 +53,7 @@ impl<T> Deref for TypedFlag<T> {
 #[derive(Clone, Copy, Debug)]
 pub struct Flag {
     pub name: &'static str,
-    pub kind: Kind,
+    pub syntax: Syntax,
     /// In the syntax of the flag.
     pub default: &'static str,
     /// The key in the configuration file, with dots between its levels.
@@ -77,7 +77,7 @@ pub enum Support {
 
 /// The syntax of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum Syntax {
     /// `--flag`, `--flag=true`, `--flag=false`.
     Bool,
     /// An integer in `[min, max]`.
@@ -116,42 +116,42 @@ pub type OptionalPath = Option<PathBuf>;
 
 /// A type that a flag can have.
 pub trait FlagType {
-    const KIND: Kind;
+    const SYNTAX: Syntax;
 
-    /// Converts a value that [`Self::KIND`] has parsed.
+    /// Converts a value that [`Self::SYNTAX`] has parsed.
     fn from_value(value: Value) -> Self;
 }
 
 macro_rules! flag_types {
-    ($($type:ty: $kind:expr, $variant:ident($value:ident) => $converted:expr;)*) => {$(
+    ($($type:ty: $syntax:expr, $variant:ident($value:ident) => $converted:expr;)*) => {$(
         impl FlagType for $type {
-            const KIND: Kind = $kind;
+            const SYNTAX: Syntax = $syntax;
 
             fn from_value(value: Value) -> Self {
-                let Value::$variant($value) = value else { unreachable!("the type of a flag decides its kind") };
+                let Value::$variant($value) = value else { unreachable!("the type of a flag decides its syntax") };
                 $converted
             }
         }
     )*};
 }
 
-// The casts lose nothing, because the kind limits each number to the range of its type.
+// The casts lose nothing, because the syntax limits each number to the range of its type.
 flag_types! {
-    bool: Kind::Bool, Bool(value) => value;
-    u32: Kind::Number { min: 0, max: u32::MAX as i128 }, Number(number) => number as u32;
-    u64: Kind::Number { min: 0, max: u64::MAX as i128 }, Number(number) => number as u64;
-    usize: Kind::Number { min: 0, max: usize::MAX as i128 }, Number(number) => number as usize;
-    i64: Kind::Number { min: i64::MIN as i128, max: i64::MAX as i128 }, Number(number) => number as i64;
-    Duration: Kind::Duration, Duration(nanos) => from_nanos(nanos);
-    String: Kind::Text, Text(text) => text;
-    OptionalPath: Kind::Text, Text(text) => (!text.is_empty()).then(|| text.into());
-    List: Kind::List, List(words) => words;
+    bool: Syntax::Bool, Bool(value) => value;
+    u32: Syntax::Number { min: 0, max: u32::MAX as i128 }, Number(number) => number as u32;
+    u64: Syntax::Number { min: 0, max: u64::MAX as i128 }, Number(number) => number as u64;
+    usize: Syntax::Number { min: 0, max: usize::MAX as i128 }, Number(number) => number as usize;
+    i64: Syntax::Number { min: i64::MIN as i128, max: i64::MAX as i128 }, Number(number) => number as i64;
+    Duration: Syntax::Duration, Duration(nanos) => from_nanos(nanos);
+    String: Syntax::Text, Text(text) => text;
+    OptionalPath: Syntax::Text, Text(text) => (!text.is_empty()).then(|| text.into());
+    List: Syntax::List, List(words) => words;
 }
 
-impl Kind {
+impl Syntax {
     /// Whether the flag needs no value: the next argument is never its value.
     pub fn is_bare(self) -> bool {
-        matches!(self, Kind::Bool | Kind::Anything)
+        matches!(self, Syntax::Bool | Syntax::Anything)
     }
 
     /// Parses a value.
@@ -160,37 +160,37 @@ impl Kind {
     /// What was expected instead, for the end of the error message.
     pub fn parse(self, text: &str) -> Result<Value, String> {
         match self {
-            Kind::Bool => parse_bool(text).map(Value::Bool).map_err(|_| "expected true or false".to_owned()),
-            Kind::Number { min, max } => parse_int(text, 0)
+            Syntax::Bool => parse_bool(text).map(Value::Bool).map_err(|_| "expected true or false".to_owned()),
+            Syntax::Number { min, max } => parse_int(text, 0)
                 .map(i128::from)
                 .or_else(|_| parse_uint(text, 0).map(i128::from))
                 .ok()
                 .filter(|value| (min..=max).contains(value))
                 .map(Value::Number)
                 .ok_or_else(|| format!("expected a whole number from {min} to {max}")),
-            Kind::Duration => parse_nanos(text)
+            Syntax::Duration => parse_nanos(text)
                 .map(Value::Duration)
                 .map_err(|_| "expected a duration such as 100ms, 5s or 1h30m (a number needs its unit)".to_owned()),
-            Kind::Text | Kind::Anything => Ok(Value::Text(text.to_owned())),
-            Kind::Choice(words) if words.contains(&text) => Ok(Value::Text(text.to_owned())),
-            Kind::Choice(words) => Err(format!("expected one of {}", quoted(words))),
-            Kind::Urls if text.is_empty() => Ok(Value::List(Vec::new())),
-            Kind::Urls => urls::parse_list(text).map(Value::List).map_err(|error| error.to_string()),
-            Kind::List if text.is_empty() => Ok(Value::List(Vec::new())),
-            Kind::List => Ok(Value::List(text.split(',').map(|word| word.trim().to_owned()).collect())),
+            Syntax::Text | Syntax::Anything => Ok(Value::Text(text.to_owned())),
+            Syntax::Choice(words) if words.contains(&text) => Ok(Value::Text(text.to_owned())),
+            Syntax::Choice(words) => Err(format!("expected one of {}", quoted(words))),
+            Syntax::Urls if text.is_empty() => Ok(Value::List(Vec::new())),
+            Syntax::Urls => urls::parse_list(text).map(Value::List).map_err(|error| error.to_string()),
+            Syntax::List if text.is_empty() => Ok(Value::List(Vec::new())),
+            Syntax::List => Ok(Value::List(text.split(',').map(|word| word.trim().to_owned()).collect())),
         }
     }
 
     /// The placeholder of the value in the help text. Empty if no value is needed.
     pub fn placeholder(self) -> &'static str {
         match self {
-            Kind::Bool | Kind::Anything => "",
-            Kind::Number { .. } => "NUMBER",
-            Kind::Duration => "DURATION",
-            Kind::Text => "TEXT",
-            Kind::Choice(_) => "WORD",
-            Kind::Urls => "URLS",
-            Kind::List => "LIST",
+            Syntax::Bool | Syntax::Anything => "",
+            Syntax::Number { .. } => "NUMBER",
+            Syntax::Duration => "DURATION",
+            Syntax::Text => "TEXT",
+            Syntax::Choice(_) => "WORD",
+            Syntax::Urls => "URLS",
+            Syntax::List => "LIST",
         }
     }
 }
@@ -198,26 +198,26 @@ impl Kind {
 // These methods run at compile time, so a failed assertion is a compile error.
 impl Flag {
     /// Defines a flag that works and has the same name in the configuration file.
-    pub const fn new(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Self {
-        Self { name, kind, default, file_key: Some(name), support: Support::Built, is_deprecated: false, help }
+    pub const fn new(name: &'static str, syntax: Syntax, default: &'static str, help: &'static str) -> Self {
+        Self { name, syntax, default, file_key: Some(name), support: Support::Built, is_deprecated: false, help }
     }
 
     /// Accepts only these words.
     pub const fn one_of(self, words: &'static [&'static str]) -> Self {
-        assert!(matches!(self.kind, Kind::Text), "one_of needs the type String");
-        Self { kind: Kind::Choice(words), ..self }
+        assert!(matches!(self.syntax, Syntax::Text), "one_of needs the type String");
+        Self { syntax: Syntax::Choice(words), ..self }
     }
 
     /// Accepts only URLs.
     pub const fn urls(self) -> Self {
-        assert!(matches!(self.kind, Kind::List), "urls needs the type List");
-        Self { kind: Kind::Urls, ..self }
+        assert!(matches!(self.syntax, Syntax::List), "urls needs the type List");
+        Self { syntax: Syntax::Urls, ..self }
     }
 
     /// Accepts only numbers up to `limit`.
     pub const fn at_most(self, limit: i128) -> Self {
-        match self.kind {
-            Kind::Number { min, max } if limit <= max => Self { kind: Kind::Number { min, max: limit }, ..self },
+        match self.syntax {
+            Syntax::Number { min, max } if limit <= max => Self { syntax: Syntax::Number { min, max: limit }, ..self },
             _ => panic!("at_most needs an integer type that can hold the limit"),
         }
     }
@@ -254,7 +254,7 @@ impl Flag {
 
     /// The default as a value. A test parses all of them.
     pub fn default_value(&self) -> Value {
-        self.kind.parse(self.default).expect("every default in the table is of its flag's kind")
+        self.syntax.parse(self.default).expect("every default in the table is of its flag's syntax")
     }
 }
 

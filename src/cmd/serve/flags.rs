@@ -16,7 +16,7 @@
 
 use std::time::Duration;
 
-use super::flag::{Flag, Kind, List, OptionalPath, Section, flags};
+use super::flag::{Flag, List, OptionalPath, Section, Syntax, flags};
 
 /// Returns all flags, first those in [`SECTIONS`].
 pub fn all() -> impl Iterator<Item = &'static Flag> {
@@ -247,7 +247,7 @@ pub const IGNORED: &[Flag] = &[
 ];
 
 const fn ignored(name: &'static str) -> Flag {
-    Flag::new(name, Kind::Anything, "", "Do nothing").not_in_file().no_effect(IGNORED_BY_ETCD)
+    Flag::new(name, Syntax::Anything, "", "Do nothing").not_in_file().no_effect(IGNORED_BY_ETCD)
 }
 
 #[cfg(test)]
@@ -275,7 +275,7 @@ mod tests {
     #[test]
     fn every_default_is_valid() {
         for flag in all() {
-            assert_eq!(flag.kind.parse(flag.default).err(), None, "--{}", flag.name);
+            assert_eq!(flag.syntax.parse(flag.default).err(), None, "--{}", flag.name);
         }
     }
 

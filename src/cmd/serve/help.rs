@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::{Arg, Command};
 
 use super::{
-    flag::{Flag, Kind, Support},
+    flag::{Flag, Support, Syntax},
     flags,
 };
 
@@ -34,7 +34,7 @@ pub fn text() -> String {
     for section in flags::SECTIONS {
         writeln!(text, "\n{}:", section.title).expect("a String takes every write");
         for flag in section.flags {
-            let placeholder = flag.kind.placeholder();
+            let placeholder = flag.syntax.placeholder();
             let space = if placeholder.is_empty() { "" } else { " " };
             let default = if flag.default.is_empty() { String::new() } else { format!(" [default: {}]", flag.default) };
             writeln!(text, "  --{}{space}{placeholder}\n      {}{default}{}", flag.name, flag.help, support_note(flag))
@@ -58,12 +58,12 @@ pub fn parser() -> Command {
 
 fn arg(flag: &Flag) -> Arg {
     let mut arg = Arg::new(flag.name).long(flag.name).help(format!("{}{}", flag.help, support_note(flag)));
-    arg = if flag.kind.is_bare() {
+    arg = if flag.syntax.is_bare() {
         arg.num_args(0..=1).require_equals(true).default_missing_value("true").value_name("BOOL").value_parser(["true", "false"])
     } else {
-        arg.value_name(flag.kind.placeholder())
+        arg.value_name(flag.syntax.placeholder())
     };
-    if let Kind::Choice(words) = flag.kind {
+    if let Syntax::Choice(words) = flag.syntax {
         arg = arg.value_parser(words.iter().copied().filter(|word| !word.is_empty()).collect::<Vec<_>>());
     }
     if flag.default.is_empty() { arg } else { arg.default_value(flag.default) }

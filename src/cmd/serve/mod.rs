@@ -39,7 +39,7 @@ use std::{
     sync::Arc,
 };
 
-use super::support::logging::{Format, LogConfig, Output};
+use super::support::logging::{LogConfig, LogFormat, LogOutput};
 pub(super) use config::initial_cluster;
 pub use help::command;
 use settings::{Action, Settings};
@@ -83,7 +83,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     let log = if read.is_ok() { config::log_config(&settings) } else { Ok(LogConfig::default()) };
     let mut in_effect = log.clone().unwrap_or_default();
     if program == Program::Quorate && settings.source(flags::LOG_FORMAT).is_none() && in_effect.outputs.iter().all(is_terminal) {
-        in_effect.format = Format::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
+        in_effect.format = LogFormat::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
     }
     let set_log_level = Arc::new(super::support::logging::install(&in_effect)?);
     let mut warnings = read?;
@@ -110,11 +110,11 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     }
 }
 
-fn is_terminal(output: &Output) -> bool {
+fn is_terminal(output: &LogOutput) -> bool {
     match output {
-        Output::Stderr => std::io::stderr().is_terminal(),
-        Output::Stdout => std::io::stdout().is_terminal(),
-        Output::File(_) => false,
+        LogOutput::Stderr => std::io::stderr().is_terminal(),
+        LogOutput::Stdout => std::io::stdout().is_terminal(),
+        LogOutput::File(_) => false,
     }
 }
 

@@ -16,7 +16,7 @@ use crate::cmd::support::{
 
 /// The source of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum Origin {
     CommandLine,
     Environment,
     File,
@@ -32,7 +32,7 @@ pub enum Action {
 /// The given values, by flag name.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    given: BTreeMap<&'static str, (&'static Flag, Value, Source)>,
+    given: BTreeMap<&'static str, (&'static Flag, Value, Origin)>,
     /// Arguments after the flags. They are refused later.
     pub leftover: Vec<String>,
     /// All arguments as given, with secrets replaced.
@@ -59,15 +59,15 @@ impl Settings {
         for (name, text) in line.flags {
             let flag = flags::all().find(|flag| flag.name == name).expect("the parser has the flags of the table");
             let text = text.to_string_lossy();
-            let value = flag.kind.parse(&text);
+            let value = flag.syntax.parse(&text);
             let value = value.map_err(|expected| mistake(format!("invalid value \"{text}\" for --{name}: {expected}")))?;
-            settings.set(flag, value, Source::CommandLine);
+            settings.set(flag, value, Origin::CommandLine);
         }
         Ok((settings, if line.help.is_some() { Action::Help } else { Action::Run }))
     }
 
     /// Sets a value and replaces an older one.
-    pub fn set(&mut self, flag: &'static Flag, value: Value, source: Source) {
+    pub fn set(&mut self, flag: &'static Flag, value: Value, source: Origin) {
         self.given.insert(flag.name, (flag, value, source));
     }
 
@@ -77,7 +77,7 @@ impl Settings {
     }
 
     /// Returns the source of a flag's value, or `None` if the flag was not given.
-    pub fn source(&self, flag: &Flag) -> Option<Source> {
+    pub fn source(&self, flag: &Flag) -> Option<Origin> {
         self.given.get(flag.name).map(|(_, _, source)| *source)
     }
 
@@ -155,7 +155,7 @@ mod tests {
         for flag in flags::shown() {
             let joined = settings(&[&format!("--{}={}", flag.name, flag.default)]);
             assert_eq!(joined.value(flag), flag.default_value(), "--{}", flag.name);
-            if !flag.kind.is_bare() {
+            if !flag.syntax.is_bare() {
                 let apart = settings(&[&format!("--{}", flag.name), flag.default]);
                 assert_eq!(apart.value(flag), flag.default_value(), "--{}", flag.name);
             }

@@ -2,7 +2,7 @@
 
 use super::{
     error::invalid,
-    jobs::{Job, Jobs, Printer},
+    jobs::{Job, JobPrinter, Jobs},
     lexer::{self, Token},
     scope::{Scope, is_name_character},
     transaction,
@@ -62,7 +62,7 @@ pub struct Interpreter {
 }
 
 impl Interpreter {
-    pub fn new(context: Context, printer: Printer) -> Result<Self, CliError> {
+    pub fn new(context: Context, printer: JobPrinter) -> Result<Self, CliError> {
         Ok(Self {
             scope: Scope::new(),
             client: context.session()?.client,

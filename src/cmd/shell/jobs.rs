@@ -31,7 +31,7 @@ use tokio::sync::oneshot;
 const JOBS_MAX: usize = 100;
 
 /// Prints lines without disturbing the prompt.
-pub type Printer = Box<dyn FnMut(String) -> io::Result<()> + Send>;
+pub type JobPrinter = Box<dyn FnMut(String) -> io::Result<()> + Send>;
 
 #[derive(Clone, PartialEq, Eq)]
 pub enum Job {
@@ -45,11 +45,11 @@ pub struct Jobs {
     started: u64,
     /// The first failure of a job. `None` at a prompt, where failures are printed at once.
     failure: Option<Arc<OnceLock<String>>>,
-    printer: Arc<Mutex<Printer>>,
+    printer: Arc<Mutex<JobPrinter>>,
 }
 
 impl Jobs {
-    pub fn new(printer: Printer) -> Self {
+    pub fn new(printer: JobPrinter) -> Self {
         Self { running: BTreeMap::new(), started: 0, failure: None, printer: Arc::new(Mutex::new(printer)) }
     }
 
@@ -113,7 +113,7 @@ impl Job {
     }
 
     /// Runs until it fails.
-    async fn run(self, number: u64, context: &Context, client: Client, printer: &Mutex<Printer>) -> Result<(), CliError> {
+    async fn run(self, number: u64, context: &Context, client: Client, printer: &Mutex<JobPrinter>) -> Result<(), CliError> {
         let session = Session { client, output: context.output()? };
         let mut watcher = Watcher::new(&session.client);
         match self {

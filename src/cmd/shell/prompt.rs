@@ -1,6 +1,6 @@
 //! The interactive shell: prompt, line editor and history.
 
-use super::{helper::Helper, interpreter::Interpreter, jobs::Printer};
+use super::{helper::Helper, interpreter::Interpreter, jobs::JobPrinter};
 use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
@@ -28,7 +28,7 @@ pub async fn run(context: Context) -> Result<(), CliError> {
     let config = Config::builder().max_history_size(HISTORY_LINES_MAX).map_err(failure)?;
     let config = config.history_ignore_space(true).completion_type(CompletionType::List).build();
     let mut editor = Editor::with_config(config).map_err(failure)?;
-    let printer: Printer = match editor.create_external_printer() {
+    let printer: JobPrinter = match editor.create_external_printer() {
         Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
         // The output is not a terminal that can redraw the prompt.
         Err(_) => Box::new(super::jobs::print),

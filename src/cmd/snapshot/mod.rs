@@ -6,7 +6,7 @@ pub mod restore;
 mod save;
 pub mod status;
 
-pub use new_member::NewMember;
+pub use new_member::NewMemberArgs;
 pub use save::save;
 
 use super::support::{context::Context, error::CliError};

@@ -13,7 +13,7 @@ use quorate_core::offline::new_cluster::NewCluster;
 
 /// Names and defaults are those of etcdutl.
 #[derive(Clone, Debug, clap::Args)]
-pub struct NewMember {
+pub struct NewMemberArgs {
     /// Data directory to write, absent or empty; by default the member's name with ".etcd"
     #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
     data_dir: OsString,
@@ -35,7 +35,7 @@ pub struct NewMember {
     initial_cluster_token: String,
 }
 
-impl NewMember {
+impl NewMemberArgs {
     pub fn data_dir(&self) -> PathBuf {
         if self.data_dir.is_empty() { format!("{}.etcd", self.name).into() } else { self.data_dir.clone().into() }
     }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use super::NewMember;
+use super::NewMemberArgs;
 use crate::cmd::support::{
     backup::{failure, one_path, progress_bar},
     error::{CliError, note},
@@ -26,7 +26,7 @@ pub struct Args {
     args: Vec<OsString>,
 
     #[command(flatten)]
-    target: Target,
+    target: RestoreTarget,
 
     /// Accept a file without a SHA-256 at its end, such as the database file of a member
     #[arg(long)]
@@ -46,9 +46,9 @@ impl Args {
 
 /// The directory to make, and changes of the revision.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Target {
+pub struct RestoreTarget {
     #[command(flatten)]
-    member: NewMember,
+    member: NewMemberArgs,
 
     /// Write the raft log to this directory instead, absent or empty
     #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
@@ -67,7 +67,7 @@ pub fn number(text: &str) -> Result<i64, NumberError> {
     parse_int(text, 0)
 }
 
-impl Target {
+impl RestoreTarget {
     /// Makes the directory. The result is reported on standard error, as by etcdutl.
     pub fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
         let wanted = Restore {

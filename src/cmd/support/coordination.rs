@@ -162,7 +162,7 @@ where
 
 /// Whether a status means that the member is unavailable.
 pub fn is_unavailable(status: &Status) -> bool {
-    rpc_error::is_transport(status) || status.code() == Code::Unavailable
+    rpc_error::is_connection_error(status) || status.code() == Code::Unavailable
 }
 
 /// The lock and election services report their own errors with the code Unknown. Only the message

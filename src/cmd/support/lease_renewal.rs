@@ -84,7 +84,7 @@ async fn renew_on_streams(client: &Client, id: i64, renewals: &mpsc::Sender<Leas
         let Err(status) = renew_on_stream(client, id, renewals).await;
         if client.can_refresh_token(&status) && client.login_error().is_none() {
             client.reconnect(&rpc_error::text(&status));
-        } else if rpc_error::is_transport(&status) || matches!(status.code(), Code::Unavailable | Code::Internal) {
+        } else if rpc_error::is_connection_error(&status) || matches!(status.code(), Code::Unavailable | Code::Internal) {
             client.fail_over(&rpc_error::text(&status));
         } else {
             return CliError::new(Kind::Connection, rpc_error::text(&status));

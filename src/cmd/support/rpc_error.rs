@@ -107,7 +107,7 @@ fn lost_connection(status: &Status) -> Option<String> {
 }
 
 /// Whether the status was created on this side after a connection failure, not sent by a server.
-pub fn is_transport(status: &Status) -> bool {
+pub fn is_connection_error(status: &Status) -> bool {
     std::error::Error::source(status).is_some()
 }
 

@@ -239,7 +239,7 @@ fn create_request(watch: &Watch) -> WatchRequest {
 
 /// Whether another stream may succeed: the connection was lost, or the member has no leader.
 fn is_retryable(status: &Status) -> bool {
-    rpc_error::is_transport(status) || matches!(status.code(), Code::Unavailable | Code::Internal)
+    rpc_error::is_connection_error(status) || matches!(status.code(), Code::Unavailable | Code::Internal)
 }
 
 /// A watch and its command.

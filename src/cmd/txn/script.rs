@@ -22,7 +22,7 @@ use quorate_proto::etcdserverpb::{
 
 #[derive(Parser)]
 #[command(name = "txn", disable_help_subcommand = true)]
-struct Operation {
+struct OperationLine {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -96,7 +96,7 @@ pub fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
     if words.len() < 2 {
         return Err(invalid().hint("Write put, get or del with its arguments"));
     }
-    let (_, operation): (_, Operation) = command_line::parse(&words).map_err(|error| invalid().hint(error.to_string()))?;
+    let (_, operation): (_, OperationLine) = command_line::parse(&words).map_err(|error| invalid().hint(error.to_string()))?;
     let request = match operation.verb {
         // Standard input holds the transaction, so a value cannot be read from there.
         Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),

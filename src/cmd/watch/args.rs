@@ -40,7 +40,7 @@ impl Environment {
 /// An interactive line.
 #[derive(Parser)]
 #[command(name = "watch")]
-struct Line {
+struct InteractiveLine {
     #[arg(num_args = 0..)]
     args: Vec<OsString>,
     /// Accepted and without effect: the line is interactive already
@@ -71,7 +71,7 @@ pub fn from_arguments(
 /// # Errors
 /// Wrong arguments: exit code 128.
 pub fn from_line(words: &[OsString], environment: &Environment) -> Result<Result<Watch, CliError>, CliError> {
-    let (read, line): (_, Line) = command_line::parse(words).map_err(|error| CliError::bad_args(error.to_string()))?;
+    let (read, line): (_, InteractiveLine) = command_line::parse(words).map_err(|error| CliError::bad_args(error.to_string()))?;
     let (args, command) = split(line.args, read.before_dashes)?;
     watch(args, command, &line.options, environment)
 }

@@ -1,7 +1,7 @@
 //! The HTML report: a table of all loads, and then plots and details for each load.
 
 use super::{
-    plot::{Across, Line, figure},
+    plot::{Across, Curve, figure},
     results::{Results, SIDE_NAMES, Section},
 };
 use crate::cmd::bench::{
@@ -75,8 +75,8 @@ fn details(section: &Section<'_>) -> String {
         None => format!("<p>Clients: {}. Connections: {}. Pace: {}.</p>\n", first.clients, first.connections, first.pace()),
     };
     let runs = || section.sides.iter().zip(SIDE_NAMES).flat_map(|(side, name)| side.runs.iter().map(move |run| (name, run)));
-    let lines = |points: fn(&Detail) -> Points| -> Vec<Line> {
-        runs().map(|(side, run)| Line { side, points: points(&run.detail) }).collect()
+    let lines = |points: fn(&Detail) -> Points| -> Vec<Curve> {
+        runs().map(|(side, run)| Curve { side, points: points(&run.detail) }).collect()
     };
     let rate = if first.counts_events { "Events per second" } else { "Requests per second, by their start" };
     out += "<div class='plots'>\n";

@@ -18,7 +18,7 @@ use anyhow::Context;
 
 use super::{
     figures::{Figures, LatencyUs},
-    flags::{Output, Shared},
+    flags::{ReportFormat, Shared},
     report::Report,
 };
 use crate::cmd::support::error::note;
@@ -35,21 +35,21 @@ impl Results {
 
     /// Returns the text for standard output. Writes the files for perfdash, which that text names.
     pub fn render(&self, flags: &Shared) -> anyhow::Result<String> {
-        if flags.report_perfdash && flags.output() != Output::Benchmark {
+        if flags.report_perfdash && flags.output() != ReportFormat::Benchmark {
             for report in self.reports() {
                 note(etcd::write_perfdash(report)?.trim_end());
             }
         }
         Ok(match (flags.output(), self) {
-            (Output::Text, Self::Single(side)) => side.runs[0].text(),
-            (Output::Text, Self::Comparison(comparison)) => comparison.text(),
-            (Output::Text, Self::Suite(suite)) => suite.text(),
-            (Output::Json, Self::Single(side)) => serde_json::to_string(&side.runs[0])? + "\n",
-            (Output::Json, Self::Comparison(comparison)) => serde_json::to_string(comparison)? + "\n",
-            (Output::Json, Self::Suite(suite)) => serde_json::to_string(suite)? + "\n",
-            (Output::Csv, _) => self.csv()?,
-            (Output::Html, _) => html::page(self),
-            (Output::Benchmark, _) => {
+            (ReportFormat::Text, Self::Single(side)) => side.runs[0].text(),
+            (ReportFormat::Text, Self::Comparison(comparison)) => comparison.text(),
+            (ReportFormat::Text, Self::Suite(suite)) => suite.text(),
+            (ReportFormat::Json, Self::Single(side)) => serde_json::to_string(&side.runs[0])? + "\n",
+            (ReportFormat::Json, Self::Comparison(comparison)) => serde_json::to_string(comparison)? + "\n",
+            (ReportFormat::Json, Self::Suite(suite)) => serde_json::to_string(suite)? + "\n",
+            (ReportFormat::Csv, _) => self.csv()?,
+            (ReportFormat::Html, _) => html::page(self),
+            (ReportFormat::Benchmark, _) => {
                 self.reports().into_iter().map(|report| etcd::text(report, flags)).collect::<anyhow::Result<_>>()?
             }
         })

@@ -7,7 +7,7 @@ const TOP: f64 = 10.0;
 const BOTTOM: f64 = 185.0;
 
 /// The points of one round.
-pub struct Line {
+pub struct Curve {
     pub side: &'static str,
     pub points: Vec<(f64, f64)>,
 }
@@ -21,7 +21,7 @@ pub enum Across {
 }
 
 /// Returns a figure. Both axes begin at zero.
-pub fn figure(caption: &str, across: Across, lines: &[Line]) -> String {
+pub fn figure(caption: &str, across: Across, lines: &[Curve]) -> String {
     let points = || lines.iter().flat_map(|line| &line.points);
     if lines.iter().all(|line| line.points.len() < 2) {
         return format!("<figure><figcaption>{caption}</figcaption><p>The run was too short for this plot.</p></figure>\n");
@@ -43,7 +43,7 @@ pub fn figure(caption: &str, across: Across, lines: &[Line]) -> String {
     for (value, label) in &columns {
         out += &format!("<text x='{:.1}' y='{BOTTOM}' dy='18' text-anchor='middle'>{label}</text>", x(*value));
     }
-    for Line { side, points } in lines {
+    for Curve { side, points } in lines {
         let points: Vec<_> = points.iter().map(|point| format!("{:.1},{:.1}", x(point.0), y(point.1))).collect();
         out += &format!("<polyline class='{side}' points='{}'/>", points.join(" "));
     }

@@ -44,12 +44,12 @@ use crate::cmd::support::{error::note, rpc_error::LEASE_NOT_FOUND, signals::Sign
 use objects::{Pod, Stage};
 
 /// The kinds of requests, with their names and their shares in percent.
-const MIX: [(Kind, &str, usize); 5] = [
-    (Kind::RenewNode, "Node leases", 30),
-    (Kind::ChangePod, "Pod changes", 40),
-    (Kind::RecordEvent, "Event objects", 10),
-    (Kind::GetPod, "Pod gets", 19),
-    (Kind::ListPods, "Namespace lists", 1),
+const MIX: [(RequestKind, &str, usize); 5] = [
+    (RequestKind::RenewNode, "Node leases", 30),
+    (RequestKind::ChangePod, "Pod changes", 40),
+    (RequestKind::RecordEvent, "Event objects", 10),
+    (RequestKind::GetPod, "Pod gets", 19),
+    (RequestKind::ListPods, "Namespace lists", 1),
 ];
 /// Keys in a page of a client's list. Source: kubectl.
 const PAGE_KEYS: i64 = 500;
@@ -86,7 +86,7 @@ pub struct KubernetesArgs {
 }
 
 #[derive(Clone, Copy)]
-enum Kind {
+enum RequestKind {
     RenewNode,
     ChangePod,
     RecordEvent,
@@ -205,19 +205,19 @@ impl Cluster<'_> {
         Ok((streams, Part::new("Initial lists", &lists, started.elapsed())))
     }
 
-    async fn send(&self, client: usize, kind: Kind, random: u64) -> Result<(), Failure> {
+    async fn send(&self, client: usize, kind: RequestKind, random: u64) -> Result<(), Failure> {
         let n = random as usize % self.pods.len();
         let pod = self.pods[n].get();
         let expect_events = |revision| self.delays.expect(revision, self.args.api_servers);
         match kind {
-            Kind::RenewNode => self.renew_node(client, random as usize % self.args.nodes).await.map(expect_events),
-            Kind::ChangePod => self.change_pod(client, n, Pod::next).await.map(expect_events),
-            Kind::RecordEvent => {
+            RequestKind::RenewNode => self.renew_node(client, random as usize % self.args.nodes).await.map(expect_events),
+            RequestKind::ChangePod => self.change_pod(client, n, Pod::next).await.map(expect_events),
+            RequestKind::RecordEvent => {
                 let (path, value) = pod.event(random);
                 self.write(client, &path, Some(value), self.event_lease().await?, &mut 0).await.map(drop)
             }
-            Kind::GetPod => self.pool.send(client, method::RANGE, &requests::one_key(self.key(&pod.path()))).await,
-            Kind::ListPods => {
+            RequestKind::GetPod => self.pool.send(client, method::RANGE, &requests::one_key(self.key(&pod.path()))).await,
+            RequestKind::ListPods => {
                 let range = requests::with_prefix(&format!("{}pods/{}/", self.args.prefix, pod.namespace()));
                 requests::list(self.pool, client, range, PAGE_KEYS).await.map(drop)
             }

@@ -66,7 +66,7 @@ pub struct Suite {
     pub a: String,
     pub b: String,
     pub members: u32,
-    pub loads: Vec<Row>,
+    pub loads: Vec<LoadResult>,
     /// Why the remaining loads were not run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
@@ -74,7 +74,7 @@ pub struct Suite {
 
 /// The results of one load.
 #[derive(Serialize)]
-pub struct Row {
+pub struct LoadResult {
     pub name: &'static str,
     pub arguments: &'static str,
     #[serde(flatten)]
@@ -102,7 +102,7 @@ impl SuiteArgs {
             match compared.with_context(|| format!("load {name}")) {
                 Ok((comparison, version)) => {
                     suite.b = format!("{command} (version {version})");
-                    suite.loads.push(Row { name, arguments, comparison });
+                    suite.loads.push(LoadResult { name, arguments, comparison });
                 }
                 Err(error) if suite.loads.is_empty() => return Err(error),
                 Err(error) => return Ok(Suite { incomplete: Some(format!("{error:#}")), ..suite }),
@@ -152,7 +152,7 @@ impl Suite {
             format!("A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n", self.a, self.b, self.members);
         out += "Load                per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";
         let cell = |figure: Option<f64>, digits| figure.map_or(String::new(), |figure| format!("{figure:.digits$}"));
-        for Row { name, comparison: Comparison { a, b, ratio, .. }, .. } in &self.loads {
+        for LoadResult { name, comparison: Comparison { a, b, ratio, .. }, .. } in &self.loads {
             for (name, side, median, ratio) in [(*name, 'A', &a.median, ratio.requests_per_second), ("", 'B', &b.median, None)] {
                 out += &format!(
                     "{name:<17}{side}{:>12.0}{:>7}{:>11.2}{:>10}{:>13}{:>8}\n",

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 use crate::cmd::bench::{
     method, requests,
-    wire::{Endpoint, Link, frame},
+    wire::{Endpoint, Http2Connection, frame},
 };
 
 /// Limit of starts. Another program can take a free port before the server opens it.
@@ -152,7 +152,7 @@ fn free_urls(count: usize) -> io::Result<Vec<String>> {
 
 /// Checks that the cluster of the member `name` serves reads at `endpoint`. Returns its status.
 async fn probe(endpoint: &Endpoint, name: &str) -> anyhow::Result<StatusResponse> {
-    let link = Link::connect(endpoint, PROBE_TIMEOUT, None).await?;
+    let link = Http2Connection::connect(endpoint, PROBE_TIMEOUT, None).await?;
     let caller = |path| link.caller(path, PROBE_TIMEOUT, None);
     caller(method::RANGE).call(frame(&requests::one_key("health".into()))).await?;
     let list: MemberListResponse = caller(method::MEMBER_LIST).call_for(frame(&MemberListRequest::default())).await?;

@@ -20,7 +20,7 @@ use tonic::{Status, Streaming};
 
 use crate::cmd::grpc_proxy::{
     upstream::for_client,
-    wire::{Caller, decode, encode},
+    wire::{CallerMetadata, decode, encode},
 };
 
 /// Bytes that may wait for a watcher, or one larger response. Then the watcher loses its feed.
@@ -41,7 +41,7 @@ pub struct Feeds {
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Topic {
     pub member: String,
-    pub caller: Caller,
+    pub caller: CallerMetadata,
     /// The request without its start revision.
     pub request: Bytes,
 }

@@ -33,7 +33,7 @@ use super::{
 };
 use client_stream::{ClientStream, NO_WATCH};
 pub use feeds::Feeds;
-use watcher::Watcher;
+use watcher::ProxyWatcher;
 
 /// Responses that wait for a client. Then its watchers wait.
 const RESPONSES_MAX: usize = 16;
@@ -47,7 +47,7 @@ pub fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> R
     let (responses, receiver) = mpsc::channel(RESPONSES_MAX);
     let client = Arc::new(ClientStream { proxy, call, responses });
     tokio::spawn(async move {
-        let session = Session { client: Arc::clone(&client), watches: HashMap::new(), tasks: JoinSet::new(), next_id: 0 };
+        let session = WatchSession { client: Arc::clone(&client), watches: HashMap::new(), tasks: JoinSet::new(), next_id: 0 };
         tokio::select! {
             // Sending fails only if the client is gone.
             Err(status) = session.run(requests) => drop(client.responses.send(Err(status)).await),
@@ -57,7 +57,7 @@ pub fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> R
     ReceiverStream::new(receiver).boxed()
 }
 
-struct Session {
+struct WatchSession {
     client: Arc<ClientStream>,
     /// For each watch id: a message asks the watcher for progress, and closing cancels it.
     watches: HashMap<i64, mpsc::Sender<()>>,
@@ -66,7 +66,7 @@ struct Session {
     next_id: i64,
 }
 
-impl Session {
+impl WatchSession {
     async fn run(mut self, requests: Streaming<Bytes>) -> Result<(), Status> {
         // Watches continue after the client's last request.
         let mut requests = requests.chain(futures_util::stream::pending());
@@ -98,7 +98,7 @@ impl Session {
             request.watch_id = self.next_id;
         }
         let watch_id = request.watch_id;
-        let mut watcher = Watcher::new(Arc::clone(&self.client), request);
+        let mut watcher = ProxyWatcher::new(Arc::clone(&self.client), request);
         let (created, subscription) = watcher.subscribe().await?;
         let refusal = match subscription {
             None => created.cancel_reason.clone(),

@@ -21,7 +21,7 @@ use crate::cmd::grpc_proxy::{
 /// Size of a fragment, if the client asks for fragments. A larger event is sent alone.
 const FRAGMENT_BYTES: usize = 1024 * 1024;
 
-pub struct Watcher {
+pub struct ProxyWatcher {
     client: Arc<ClientStream>,
     /// Its start revision is the next one to deliver.
     request: WatchCreateRequest,
@@ -30,7 +30,7 @@ pub struct Watcher {
     awaits_progress: bool,
 }
 
-impl Watcher {
+impl ProxyWatcher {
     pub fn new(client: Arc<ClientStream>, mut request: WatchCreateRequest) -> Self {
         client.proxy.namespace.add_to_range(&mut request.key, &mut request.range_end);
         Self { client, request, header: None, awaits_progress: false }

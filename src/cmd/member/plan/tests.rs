@@ -72,8 +72,8 @@ impl Model {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
-    fn tally(&self) -> Tally {
-        Tally { voters: self.voters().count(), healthy: self.voters().filter(|voter| voter.runs).count() }
+    fn tally(&self) -> VoteCount {
+        VoteCount { voters: self.voters().count(), healthy: self.voters().filter(|voter| voter.runs).count() }
     }
 
     fn view(&mut self) -> View {
@@ -180,7 +180,7 @@ fn after_restart(view: &View, goal: &Goal) -> Goal {
             assert!(is_there, "an old member that is not there is taken to be removed: {view:?}");
             resumed
         }
-        Err(Refusal::UnknownOld { new, .. }) => {
+        Err(Obstacle::UnknownOld { new, .. }) => {
             assert!(!is_there, "the new member is there, and the old one is called unknown: {view:?}");
             assert_eq!(
                 resume_replacement(view, &format!("{old:x}"), new.clone(), true),
@@ -195,7 +195,7 @@ fn after_restart(view: &View, goal: &Goal) -> Goal {
 
 /// Runs the command on the model, with the given events after their rounds. Returns the executed
 /// steps.
-fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec<Step>, Refusal> {
+fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec<Step>, Obstacle> {
     let mut goal = goal.clone();
     let first_goal = goal.clone();
     let new = match &first_goal {
@@ -303,12 +303,12 @@ fn removing_survives_every_interruption_or_is_refused() {
                 }
                 let goal = Goal::Remove { id: target, even_if_quorum_is_lost: false };
                 let healthy = model.voters().filter(|voter| voter.runs && voter.id != target).count();
-                let rest = Tally { voters: size as usize - 1, healthy };
+                let rest = VoteCount { voters: size as usize - 1, healthy };
                 if rest.has_quorum() {
                     walk_all(&model, &goal, |model| assert_eq!(model.members.len() as u64, size - 1));
                 } else {
                     let refused = walk(&mut model.clone(), &goal, &[]).unwrap_err();
-                    assert!(matches!(refused, Refusal::QuorumLost { .. }), "{refused}");
+                    assert!(matches!(refused, Obstacle::QuorumLost { .. }), "{refused}");
                 }
             }
         }
@@ -327,7 +327,7 @@ fn removal_that_loses_quorum_needs_the_flag() {
     walk(&mut model, &Goal::Remove { id: 1, even_if_quorum_is_lost: true }, &[]).unwrap();
     assert_eq!(model.members.len(), 2);
     let last = walk(&mut Model::new(1, &[]), &Goal::Remove { id: 1, even_if_quorum_is_lost: false }, &[]).unwrap_err();
-    assert!(matches!(last, Refusal::LastVoter { .. }), "{last}");
+    assert!(matches!(last, Obstacle::LastVoter { .. }), "{last}");
 }
 
 #[test]
@@ -365,7 +365,7 @@ fn interruption_after_removal_is_continued_by_member_add() {
         between.take(*step, None);
     }
     let view = between.view();
-    assert!(matches!(resume_replacement(&view, "m3", new_member(NEW_URL), false), Err(Refusal::UnknownOld { .. })));
+    assert!(matches!(resume_replacement(&view, "m3", new_member(NEW_URL), false), Err(Obstacle::UnknownOld { .. })));
     walk(&mut between, &after_restart(&view, &goal), &[]).unwrap();
     let voters: Vec<&str> = between.voters().map(|voter| voter.url.as_str()).collect();
     assert_eq!(voters, ["http://h1:1", "http://h2:1", NEW_URL]);
@@ -403,7 +403,7 @@ fn replacement_that_loses_quorum_is_refused_at_once() {
     // Another member is down, and the new member wants the peer URLs of a healthy one.
     let mut model = Model::new(3, &[2]);
     let goal = Goal::Replace { old: 1, new: new_member("http://h1:1") };
-    assert!(matches!(walk(&mut model, &goal, &[]), Err(Refusal::QuorumLost { .. })));
+    assert!(matches!(walk(&mut model, &goal, &[]), Err(Obstacle::QuorumLost { .. })));
     assert_eq!(model.members.len(), 3);
 }
 
@@ -416,9 +416,9 @@ fn names_and_peer_urls_in_use_are_refused() {
         plan(&view, &Goal::Add(NewMember { name: name.to_owned(), peer_urls, votes: true }), true)
     };
     assert_eq!(add("m1", &["http://h1:1"]), Ok(Step::Done));
-    assert!(matches!(add("m1", &[NEW_URL]), Err(Refusal::NameTaken { id: 1, .. })));
-    assert!(matches!(add("new", &["http://h1:1"]), Err(Refusal::OtherName { .. })));
-    assert!(matches!(add("new", &["http://h1:1", NEW_URL]), Err(Refusal::UrlTaken { .. })));
+    assert!(matches!(add("m1", &[NEW_URL]), Err(Obstacle::NameTaken { id: 1, .. })));
+    assert!(matches!(add("new", &["http://h1:1"]), Err(Obstacle::OtherName { .. })));
+    assert!(matches!(add("new", &["http://h1:1", NEW_URL]), Err(Obstacle::UrlTaken { .. })));
 }
 
 #[test]
@@ -474,5 +474,5 @@ fn old_member_stays_if_another_learner_may_block_the_new_one() {
     let mut model = Model::new(4, &[1]);
     (model.members[1].is_learner, model.failed_checks) = (true, DOWN_AFTER_CHECKS);
     let goal = Goal::Replace { old: 1, new: NewMember { name: "new".into(), peer_urls: vec![NEW_URL.into()], votes: true } };
-    assert!(matches!(plan(&model.view(), &goal, true), Err(Refusal::OtherLearner { .. })));
+    assert!(matches!(plan(&model.view(), &goal, true), Err(Obstacle::OtherLearner { .. })));
 }

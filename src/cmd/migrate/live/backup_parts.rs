@@ -1,8 +1,8 @@
-//! Divides a snapshot into parts for the target.
+//! Divides a backup into parts for the target.
 //!
-//! Up to its compact revision, a snapshot has only the newest version of each key. Keys that were
+//! Up to its compact revision, a backup has only the newest version of each key. Keys that were
 //! deleted before may have left no trace. So all of this becomes readable at once, after the target
-//! has deleted the keys that it received earlier and that are not in the snapshot any more:
+//! has deleted the keys that it received earlier and that are not in the backup any more:
 //!
 //! ```text
 //!  records up to the compact revision ─► kept records of before ─► compacted ─► records after it
@@ -20,18 +20,18 @@ const KEPT_RECORDS_MAX: usize = 20_000;
 /// Main revisions that are compared in one step. The target may have many records in them.
 const KEPT_REVISIONS_MAX: i64 = 100_000;
 
-/// A part of a snapshot.
+/// A part of a backup.
 #[derive(Debug)]
-pub enum Part {
+pub enum BackupPart {
     Records(Chunk),
     Kept(Kept),
     /// All records up to this compact revision have been sent.
     Compacted(i64),
 }
 
-/// Reads a snapshot for a target.
-pub struct SnapshotReader<'a> {
-    pub snapshot: &'a BackupContents,
+/// Reads a backup for a target.
+pub struct BackupReader<'a> {
+    pub backup: &'a BackupContents,
     /// The last record that the target has, and its current revision.
     pub received: Position,
     pub current: i64,
@@ -39,22 +39,22 @@ pub struct SnapshotReader<'a> {
     pub gaps_until: i64,
     pub chunk_bytes: usize,
     /// Takes a part. Returns `false` to end the reading.
-    pub send: &'a dyn Fn(Part) -> bool,
+    pub send: &'a dyn Fn(BackupPart) -> bool,
 }
 
 /// The receiver of the parts has ended the reading.
-struct Ended;
+struct ReceiverGone;
 
-type Read<T> = Result<Result<T, Ended>, BackupError>;
+type Read<T> = Result<Result<T, ReceiverGone>, BackupError>;
 
-impl SnapshotReader<'_> {
+impl BackupReader<'_> {
     /// Sends all parts that the target lacks, and returns whether there are any. There are none if
-    /// the snapshot is from a member that is behind.
+    /// the backup is from a member that is behind.
     ///
     /// # Errors
-    /// If the snapshot cannot be read or is damaged.
+    /// If the backup cannot be read or is damaged.
     pub fn run(&self) -> Result<bool, BackupError> {
-        let compact = self.snapshot.compact_revision()?;
+        let compact = self.backup.compact_revision()?;
         if self.gaps_until > self.current.max(compact) {
             return Ok(false);
         }
@@ -72,13 +72,13 @@ impl SnapshotReader<'_> {
     /// Sends everything up to the compact revision.
     fn send_compacted(&self, compact: i64) -> Read<()> {
         if self.send_records(self.received, compact)?.is_err() || self.send_kept(compact)?.is_err() {
-            return Ok(Err(Ended));
+            return Ok(Err(ReceiverGone));
         }
-        Ok(self.give(Part::Compacted(compact)))
+        Ok(self.give(BackupPart::Compacted(compact)))
     }
 
-    fn give(&self, part: Part) -> Result<(), Ended> {
-        if (self.send)(part) { Ok(()) } else { Err(Ended) }
+    fn give(&self, part: BackupPart) -> Result<(), ReceiverGone> {
+        if (self.send)(part) { Ok(()) } else { Err(ReceiverGone) }
     }
 
     /// Sends the records after a position, up to revision `until`. Returns the last main revision. Without a limit, the
@@ -87,7 +87,7 @@ impl SnapshotReader<'_> {
         let is_readable = until == i64::MAX;
         let new = || Chunk { gaps_until: if is_readable { 0 } else { until }, ..Chunk::default() };
         let (mut chunk, mut bytes, mut last, mut given) = (new(), 0, 1, Ok(()));
-        self.snapshot.records(|at, key, value| {
+        self.backup.records(|at, key, value| {
             if at.main > until {
                 return false;
             }
@@ -98,7 +98,7 @@ impl SnapshotReader<'_> {
             if bytes >= self.chunk_bytes {
                 // Revision `at` may have begun in this chunk.
                 chunk.complete = if is_readable { at.main - 1 } else { 0 };
-                given = self.give(Part::Records(std::mem::replace(&mut chunk, new())));
+                given = self.give(BackupPart::Records(std::mem::replace(&mut chunk, new())));
                 bytes = 0;
             }
             bytes += key.len() + value.len();
@@ -106,17 +106,17 @@ impl SnapshotReader<'_> {
             given.is_ok()
         })?;
         chunk.complete = if is_readable { last } else { 0 };
-        Ok(given.and_then(|()| self.give(Part::Records(chunk))).map(|()| last))
+        Ok(given.and_then(|()| self.give(BackupPart::Records(chunk))).map(|()| last))
     }
 
-    /// Sends the revisions of all records that the target has and the snapshot too.
+    /// Sends the revisions of all records that the target has and the backup too.
     fn send_kept(&self, compact: i64) -> Read<()> {
         // No cluster has a record of revision 1.
         let end = self.received.main.min(compact - 1);
         let rest_from = |from| Kept { from, at: compact, ..Kept::default() };
         let (mut next, mut given) = (rest_from(1), Ok(()));
-        let close = |next: &mut Kept, to: i64| self.give(Part::Kept(Kept { to, ..std::mem::replace(next, rest_from(to)) }));
-        self.snapshot.records(|at, _, _| {
+        let close = |next: &mut Kept, to: i64| self.give(BackupPart::Kept(Kept { to, ..std::mem::replace(next, rest_from(to)) }));
+        self.backup.records(|at, _, _| {
             if at.main > end {
                 return false;
             }

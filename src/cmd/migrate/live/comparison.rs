@@ -1,12 +1,12 @@
 //! Compares both clusters before and during the switch.
 //!
 //! etcd needs seconds to hash a million keys, and applies no writes meanwhile. So most of the work is
-//! done on a snapshot, while clients still write:
+//! done on a backup, while clients still write:
 //!
-//! 1. The hash of a snapshot of the source must be that of the target at the same revision.
+//! 1. The hash of a backup of the source must be that of the target at the same revision.
 //! 2. From then on, the target is watched. It must give the records that the source has given.
 //!
-//! The snapshot also has the leases, which are brought up to date with these records.
+//! The backup also has the leases, which are brought up to date with these records.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -22,8 +22,8 @@ use quorate_proto::{
 use tokio::time::Instant;
 
 use super::{
-    copy::{Copy, SNAPSHOT_ATTEMPTS, position_and_hash},
-    follower::{Lost, Watch},
+    copy::{BACKUP_ATTEMPTS, Copy, position_and_hash},
+    follower::{Lost, ResumableWatch},
     source::Source,
 };
 use crate::cmd::support::{
@@ -32,41 +32,41 @@ use crate::cmd::support::{
 };
 use quorate_core::offline::backup::FileHash;
 
-/// How long to wait for changes of the source before the snapshot is checked again.
+/// How long to wait for changes of the source before the backup is checked again.
 const IDLE: Duration = Duration::from_millis(50);
 
-/// What the source had at a snapshot.
+/// What the source had at a backup.
 struct Contents {
     hash: FileHash,
     granted_secs: HashMap<i64, i64>,
     attached: HashMap<Bytes, i64>,
 }
 
-/// The target has the data of the snapshot, and is watched from there on.
-pub struct Comparison {
-    watch: Watch,
+/// The target has the data of the backup, and is watched from there on.
+pub struct DataCheck {
+    watch: ResumableWatch,
     /// The last record of the target that was compared.
     compared: Position,
     /// All revisions up to here were compared.
     complete: i64,
-    /// The time to live of the snapshot's leases, in seconds.
+    /// The time to live of the backup's leases, in seconds.
     granted_secs: HashMap<i64, i64>,
     /// The keys that have a lease.
     attached: HashMap<Bytes, i64>,
 }
 
-impl Comparison {
+impl DataCheck {
     /// Compares the history up to now, while copying continues.
     ///
     /// # Errors
     /// The clusters differ, or one of them does not answer.
     pub async fn begin(copy: &mut Copy) -> Result<Self, CliError> {
-        for _ in 0..SNAPSHOT_ATTEMPTS {
+        for _ in 0..BACKUP_ATTEMPTS {
             let revision = copy.source.revision().await?;
             copy.reach(revision).await?;
             copy.sent = Some(VecDeque::new());
             let first = copy.target.received().main;
-            let Some(Contents { hash: theirs, granted_secs, attached }) = read_snapshot(copy).await? else { continue };
+            let Some(Contents { hash: theirs, granted_secs, attached }) = read_backup(copy).await? else { continue };
             let at = theirs.revision;
             copy.reach(at).await?;
             let ours = if at < first { None } else { copy.target.hash_at(at, theirs.compact_revision).await? };
@@ -80,7 +80,7 @@ impl Comparison {
             }
             sent.retain(|(position, _)| position.main > at);
             let compared = Position { main: at, sub: u32::MAX };
-            return Ok(Self { watch: Watch::default(), compared, complete: at, granted_secs, attached });
+            return Ok(Self { watch: ResumableWatch::default(), compared, complete: at, granted_secs, attached });
         }
         Err(CliError::new(Kind::General, "found no snapshot of the source that could be compared"))
     }
@@ -151,14 +151,14 @@ impl Comparison {
     }
 }
 
-/// Reads a snapshot while copying continues, so that the target does not fall behind. `None` if the stream broke.
-async fn read_snapshot(copy: &mut Copy) -> Result<Option<Contents>, CliError> {
-    let saving = copy.source.snapshot(&copy.directory);
+/// Reads a backup while copying continues, so that the target does not fall behind. `None` if the stream broke.
+async fn read_backup(copy: &mut Copy) -> Result<Option<Contents>, CliError> {
+    let saving = copy.source.backup(&copy.directory);
     let reading = tokio::spawn(async move {
-        let snapshot = saving.await?;
+        let backup = saving.await?;
         let read = tokio::task::spawn_blocking(move || {
-            let (hash, granted_secs) = (snapshot.hash_kv()?, snapshot.leases()?);
-            Ok(Contents { hash, granted_secs, attached: snapshot.attached_keys()? })
+            let (hash, granted_secs) = (backup.hash_kv()?, backup.leases()?);
+            Ok(Contents { hash, granted_secs, attached: backup.attached_keys()? })
         });
         read.await.map_err(broken)?.map_err(failure)
     });
@@ -176,7 +176,7 @@ async fn read_snapshot(copy: &mut Copy) -> Result<Option<Contents>, CliError> {
     }
 }
 
-/// Pauses before the next snapshot. Copying continues, or the source could compact what is missing.
+/// Pauses before the next backup. Copying continues, or the source could compact what is missing.
 async fn pause(copy: &mut Copy) -> Result<(), CliError> {
     let began = Instant::now();
     while began.elapsed() < Duration::from_secs(1) {

@@ -1,6 +1,6 @@
 //! Copies the source's history to the target.
 //!
-//! - A **snapshot** has everything that the source has not compacted. It is copied first, and again
+//! - A **backup** has everything that the source has not compacted. It is copied first, and again
 //!   when the target is far behind.
 //! - A **watch** gives the revisions after it.
 
@@ -13,8 +13,8 @@ use tokio::{
 };
 
 use super::{
-    backup_parts::{Part, SnapshotReader},
-    follower::Watch,
+    backup_parts::{BackupPart, BackupReader},
+    follower::ResumableWatch,
     source::Source,
     target::{CHUNK_BYTES, Target},
 };
@@ -24,31 +24,31 @@ use crate::cmd::support::{
 };
 use quorate_core::offline::backup::{BackupContents, position};
 
-/// Revisions from which a snapshot is faster than a watch, once per command. etcd sends about 5,000 revisions per
+/// Revisions from which a backup is faster than a watch, once per command. etcd sends about 5,000 revisions per
 /// second to a watch that is behind, and reads all that is left for each thousand.
 const FAR_BEHIND: i64 = 20_000;
-/// Parts that are read ahead from a snapshot.
+/// Parts that are read ahead from a backup.
 const PARTS_AHEAD: usize = 2;
-/// Failed snapshots in a row after which the command gives up.
-pub const SNAPSHOT_ATTEMPTS: u32 = 10;
+/// Failed backups in a row after which the command gives up.
+pub const BACKUP_ATTEMPTS: u32 = 10;
 
 pub struct Copy {
     pub source: Source,
     pub target: Target,
-    /// Where snapshots are saved.
+    /// Where backups are saved.
     pub directory: PathBuf,
-    watch: Watch,
-    /// Position and hash of the records that came from the watch, while a comparison needs them. A snapshot ends that.
+    watch: ResumableWatch,
+    /// Position and hash of the records that came from the watch, while a comparison needs them. A backup ends that.
     pub sent: Option<VecDeque<(Position, u32)>>,
-    /// A snapshot was copied. Another one would be late as well if writes are faster than snapshots.
-    has_snapshot: bool,
+    /// A backup was copied. Another one would be late as well if writes are faster than backups.
+    has_backup: bool,
     /// Users and roles were copied. Only used with etcd 3.4, which does not report whether they have changed.
     has_users: bool,
 }
 
 impl Copy {
     pub fn new(source: Source, target: Target, directory: PathBuf) -> Self {
-        Self { source, target, directory, watch: Watch::default(), sent: None, has_snapshot: false, has_users: false }
+        Self { source, target, directory, watch: ResumableWatch::default(), sent: None, has_backup: false, has_users: false }
     }
 
     /// Copies until the target has this revision.
@@ -64,8 +64,8 @@ impl Copy {
         if !self.watch.is_open() {
             let (revision, state) = (self.source.revision().await?, &self.target.state);
             let compact = self.source.compact_revision(state.compact_revision).await?;
-            if compact > state.revision || (!self.has_snapshot && revision - state.revision > FAR_BEHIND) {
-                return self.copy_snapshot().await;
+            if compact > state.revision || (!self.has_backup && revision - state.revision > FAR_BEHIND) {
+                return self.copy_backup().await;
             }
             self.watch.open(self.source.client(), self.target.received(), state.revision).await;
             return Ok(());
@@ -92,7 +92,7 @@ impl Copy {
         if compact > known && compact <= revision {
             self.target.compact(revision, compact).await?;
         }
-        for _ in 0..SNAPSHOT_ATTEMPTS {
+        for _ in 0..BACKUP_ATTEMPTS {
             let version = self.source.users_version().await?;
             let state = &self.target.state;
             let is_current = match version {
@@ -103,9 +103,9 @@ impl Copy {
                 self.has_users = true;
                 return Ok(());
             }
-            // Only a snapshot has the hashes of passwords. It may come from a member that is behind.
-            let snapshot = self.snapshot().await?;
-            self.set_users(&snapshot).await?;
+            // Only a backup has the hashes of passwords. It may come from a member that is behind.
+            let backup = self.backup().await?;
+            self.set_users(&backup).await?;
             self.has_users = version.is_none();
         }
         let text = "users and roles of the source change all the time, or a member of it is far behind";
@@ -117,8 +117,8 @@ impl Copy {
         self.has_users = false;
     }
 
-    async fn set_users(&mut self, snapshot: &BackupContents) -> Result<(), CliError> {
-        let users = snapshot.users().map_err(failure)?;
+    async fn set_users(&mut self, backup: &BackupContents) -> Result<(), CliError> {
+        let users = backup.users().map_err(failure)?;
         let state = &self.target.state;
         let is_old = users.revision < state.auth_revision && self.target.received().main > 1;
         if is_old || (users.enabled, users.revision) == (state.auth_enabled, state.auth_revision) {
@@ -127,12 +127,12 @@ impl Copy {
         self.target.set_users(users).await
     }
 
-    async fn snapshot(&mut self) -> Result<BackupContents, CliError> {
+    async fn backup(&mut self) -> Result<BackupContents, CliError> {
         let mut attempt = 1;
         loop {
-            match self.source.snapshot(&self.directory).await {
+            match self.source.backup(&self.directory).await {
                 // The stream broke. The next member may do better.
-                Err(error) if error.kind() == Kind::Interrupted && attempt < SNAPSHOT_ATTEMPTS => {
+                Err(error) if error.kind() == Kind::Interrupted && attempt < BACKUP_ATTEMPTS => {
                     note(format_args!("{error}; trying again"));
                     attempt += 1;
                     sleep(Duration::from_secs(1)).await;
@@ -142,29 +142,29 @@ impl Copy {
         }
     }
 
-    async fn copy_snapshot(&mut self) -> Result<(), CliError> {
+    async fn copy_backup(&mut self) -> Result<(), CliError> {
         self.sent = None;
-        let snapshot = self.snapshot().await?;
+        let backup = self.backup().await?;
         // Users come first, so that no client reads keys without permission.
-        self.set_users(&snapshot).await?;
+        self.set_users(&backup).await?;
         let received = self.target.received();
         let State { revision: current, gaps_until, .. } = self.target.state;
         let (parts, mut arriving) = mpsc::channel(PARTS_AHEAD);
         let reading = tokio::task::spawn_blocking(move || {
             // Fails if this command gives up.
             let send = |part| parts.blocking_send(part).is_ok();
-            SnapshotReader { snapshot: &snapshot, received, current, gaps_until, chunk_bytes: CHUNK_BYTES, send: &send }.run()
+            BackupReader { backup: &backup, received, current, gaps_until, chunk_bytes: CHUNK_BYTES, send: &send }.run()
         });
         while let Some(part) = arriving.recv().await {
             match part {
-                Part::Records(chunk) => self.target.add(chunk).await?,
-                Part::Kept(kept) => self.target.delete_unkept(kept).await?,
-                Part::Compacted(revision) => self.target.compact(revision, revision).await?,
+                BackupPart::Records(chunk) => self.target.add(chunk).await?,
+                BackupPart::Kept(kept) => self.target.delete_unkept(kept).await?,
+                BackupPart::Compacted(revision) => self.target.compact(revision, revision).await?,
             }
         }
         let read = reading.await.map_err(|error| CliError::new(Kind::General, error.to_string()))?;
-        self.has_snapshot = read.map_err(failure)?;
-        if !self.has_snapshot {
+        self.has_backup = read.map_err(failure)?;
+        if !self.has_backup {
             note(format_args!("A member of the source is behind; asking another one"));
             sleep(Duration::from_secs(1)).await;
         }

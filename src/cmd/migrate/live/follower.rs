@@ -46,9 +46,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// A watch over all keys that can be opened again.
 #[derive(Default)]
-pub struct Watch(Option<Follower>);
+pub struct ResumableWatch(Option<Follower>);
 
-impl Watch {
+impl ResumableWatch {
     pub fn is_open(&self) -> bool {
         self.0.is_some()
     }
@@ -103,7 +103,7 @@ impl Follower {
         Ok(Self { _requests: requests, replies, events: EventReader::new(received, complete) })
     }
 
-    /// Returns one response, and those that are already here. See [`Watch::next`].
+    /// Returns one response, and those that are already here. See [`ResumableWatch::next`].
     async fn next(&mut self) -> Result<Result<Chunk, Lost>, CliError> {
         let mut chunk = Chunk::default();
         let mut bytes = 0;

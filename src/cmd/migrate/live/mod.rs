@@ -1,7 +1,7 @@
 //! `migrate live`: copies a running cluster to another one, and switches over.
 //!
 //! ```text
-//!  source ──snapshot──► snapshot_parts ─┐
+//!  source ──backup────► backup_parts ───┐
 //!         ──watch─────► follower ───────┴─► copy ──► target (steps, see `state/apply/migration.rs`)
 //! ```
 //!

@@ -82,8 +82,8 @@ impl Source {
         &self.client
     }
 
-    /// Saves a snapshot of one member in `directory`. The file is removed when it is closed.
-    pub fn snapshot(&mut self, directory: &Path) -> impl Future<Output = Result<BackupContents, CliError>> + Send + use<> {
+    /// Saves a backup of one member in `directory`. The file is removed when it is closed.
+    pub fn backup(&mut self, directory: &Path) -> impl Future<Output = Result<BackupContents, CliError>> + Send + use<> {
         let (context, directory) = (self.context.clone(), directory.to_owned());
         // The next attempt asks another member.
         self.context.global.endpoints.rotate_left(1);

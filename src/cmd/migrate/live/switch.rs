@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::{comparison::Comparison, copy::Copy};
+use super::{comparison::DataCheck, copy::Copy};
 use crate::cmd::support::{
     error::{CliError, Kind, note},
     output,
@@ -58,7 +58,7 @@ fn interrupted() -> CliError {
 }
 
 /// Copies and compares everything while the source is in use.
-async fn prepare(copy: &mut Copy, limit: Duration) -> Result<Comparison, CliError> {
+async fn prepare(copy: &mut Copy, limit: Duration) -> Result<DataCheck, CliError> {
     let frozen_by = copy.source.freezes().await?;
     if let Some(member) = frozen_by.iter().find(|id| !copy.target.state.freezes.contains(id)) {
         let text = format!("the source has the alarm CORRUPT for member {member:x}");
@@ -67,7 +67,7 @@ async fn prepare(copy: &mut Copy, limit: Duration) -> Result<Comparison, CliErro
     copy.distrust_users();
     // Users come first, so that no client reads keys without permission.
     copy.copy_settings().await?;
-    let mut comparison = Comparison::begin(copy).await?;
+    let mut comparison = DataCheck::begin(copy).await?;
     let (mut before, mut slow_rounds) = (Duration::MAX, 0);
     loop {
         let revision = copy.source.revision().await?;
@@ -90,7 +90,7 @@ async fn prepare(copy: &mut Copy, limit: Duration) -> Result<Comparison, CliErro
 }
 
 /// Freezes the source, copies the rest, and opens the target.
-async fn switch(copy: &mut Copy, comparison: &mut Comparison, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
+async fn switch(copy: &mut Copy, comparison: &mut DataCheck, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
     // Not cancelled: a freeze must not come after the release.
     copy.source.freeze(copy.target.session()).await?;
     tokio::select! {
@@ -103,7 +103,7 @@ async fn switch(copy: &mut Copy, comparison: &mut Comparison, limit: Duration, s
 }
 
 /// Opens the target if it has the same data as the frozen source.
-async fn open_target(copy: &mut Copy, comparison: &mut Comparison) -> Result<(), CliError> {
+async fn open_target(copy: &mut Copy, comparison: &mut DataCheck) -> Result<(), CliError> {
     let revision = copy.source.revision().await?;
     copy.reach(revision).await?;
     comparison.reach(copy, revision).await?;

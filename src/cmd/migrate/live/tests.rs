@@ -19,7 +19,7 @@ use quorate_proto::{
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    backup_parts::{Part, SnapshotReader},
+    backup_parts::{BackupPart, BackupReader},
     follower::EventReader,
     target::Chunk,
 };
@@ -106,7 +106,7 @@ impl World {
         found.kvs.iter().map(decode).map(|kv| (kv.key.to_vec(), kv.value.to_vec())).collect()
     }
 
-    fn snapshot(&mut self) -> BackupContents {
+    fn backup(&mut self) -> BackupContents {
         self.flush();
         let disk = self.disk.read().unwrap();
         let bytes = measure(|file| export(disk.as_ref(), file)).unwrap();
@@ -156,7 +156,7 @@ struct Copying {
     target: World,
     /// The source's contents at each revision.
     contents: BTreeMap<i64, Pairs>,
-    /// An earlier snapshot, as of a member that is behind.
+    /// An earlier backup, as of a member that is behind.
     old: Option<Rc<BackupContents>>,
     random: StdRng,
 }
@@ -188,18 +188,18 @@ impl Copying {
                 taken.set(taken.get() + 1);
                 taken.get() < steps
             };
-            let new = Rc::new(self.source.snapshot());
+            let new = Rc::new(self.source.backup());
             let old = self.old.take().filter(|_| self.random.random_ratio(2, 3)).unwrap_or_else(|| Rc::clone(&new));
-            let snapshot = if self.random.random_ratio(1, 3) { Rc::clone(&old) } else { new };
+            let backup = if self.random.random_ratio(1, 3) { Rc::clone(&old) } else { new };
             self.old = Some(old);
             let chunk_bytes = self.random.random_range(1..400);
-            SnapshotReader { snapshot: &snapshot, received, current, gaps_until, chunk_bytes, send: &send }.run().unwrap();
+            BackupReader { backup: &backup, received, current, gaps_until, chunk_bytes, send: &send }.run().unwrap();
         } else {
             let mut reader = EventReader::new(received, current);
             for reply in self.events(current + 1).into_iter().take(steps) {
                 let mut chunk = Chunk::default();
                 reader.read(reply, &mut chunk).unwrap();
-                parts.borrow_mut().push(Part::Records(chunk));
+                parts.borrow_mut().push(BackupPart::Records(chunk));
             }
         }
         for part in parts.into_inner() {
@@ -229,14 +229,14 @@ impl Copying {
         replies
     }
 
-    fn give(&mut self, part: Part) {
+    fn give(&mut self, part: BackupPart) {
         let State { received: after, steps, .. } = self.target.state.migration_state();
         let action = match part {
-            Part::Records(Chunk { records, complete, gaps_until }) => {
+            BackupPart::Records(Chunk { records, complete, gaps_until }) => {
                 Action::Records(Records { after, records, complete, compact: 0, gaps_until })
             }
-            Part::Kept(kept) => Action::Kept(kept),
-            Part::Compacted(revision) => {
+            BackupPart::Kept(kept) => Action::Kept(kept),
+            BackupPart::Compacted(revision) => {
                 Action::Records(Records { after, complete: revision, compact: revision, ..Records::default() })
             }
         };

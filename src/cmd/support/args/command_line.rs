@@ -54,7 +54,7 @@ impl Line {
     /// A value that its flag refuses, or a missing argument: exit code 1.
     pub fn fill<C: FromArgMatches>(&self, root: &Command) -> Result<C, CliError> {
         let matches = root.clone().try_get_matches_from(self.canonical(root));
-        matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| refusal(&error))
+        matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| mistake(&error))
     }
 
     /// The line in canonical form for clap.
@@ -160,7 +160,7 @@ pub fn command_at<'c>(root: &'c Command, path: &[String]) -> &'c Command {
 }
 
 /// Converts the errors that clap still reports: values refused by their parsers.
-fn refusal(error: &clap::Error) -> CliError {
+fn mistake(error: &clap::Error) -> CliError {
     let context = |kind| error.get(kind).map(ToString::to_string);
     let (Some(flag), Some(value), Some(reason)) =
         (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue), error.source())

@@ -119,7 +119,7 @@ impl Client {
             return Ok(Dialed::Usable(connection));
         }
         match connection.check_leader().await {
-            Err(status) if rpc_error::is_transport(&status) => Err(rpc_error::text(&status)),
+            Err(status) if rpc_error::is_connection_error(&status) => Err(rpc_error::text(&status)),
             Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
             Ok(cluster) => self.check_cluster(cluster).map(|()| Dialed::Usable(connection)),
             // Servers check the leader first. So a refusal for a missing login also proves a leader.
@@ -141,7 +141,7 @@ impl Client {
     /// Logs in. Returns the server's refusal, if there is one.
     async fn log_in(&self, connection: &Connection) -> Result<Option<Status>, String> {
         match self.login.log_in(connection.channel.clone()).await {
-            Err(status) if rpc_error::is_transport(&status) || status.code() == Code::Unavailable => {
+            Err(status) if rpc_error::is_connection_error(&status) || status.code() == Code::Unavailable => {
                 Err(rpc_error::text(&status))
             }
             Ok(Some(cluster)) => self.check_cluster(cluster).map(|()| None),

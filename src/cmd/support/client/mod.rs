@@ -277,7 +277,7 @@ impl Client {
 
     fn may_send_again(&self, retry: Retry, status: &Status) -> bool {
         let learner = status.message() == "etcdserver: rpc not supported for learner";
-        let lost = status.code() == Code::Unavailable || rpc_error::is_transport(status);
+        let lost = status.code() == Code::Unavailable || rpc_error::is_connection_error(status);
         (learner && self.has_other_endpoints()) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
     }
 
@@ -369,7 +369,7 @@ pub fn require_leader<T>(request: &mut Request<T>) {
 /// The text of a failed call. tonic's own text is vague, so the root cause is added.
 fn failure_text(status: &Status) -> String {
     let (text, cause) = (rpc_error::text(status), root_cause(status));
-    if rpc_error::is_transport(status) && !text.contains(&cause) { format!("{text}: {cause}") } else { text }
+    if rpc_error::is_connection_error(status) && !text.contains(&cause) { format!("{text}: {cause}") } else { text }
 }
 
 fn is_timeout(status: &Status) -> bool {

@@ -64,12 +64,12 @@ pub struct MemberStatus {
 
 /// The number of voters, and how many of them are healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Tally {
+pub struct VoteCount {
     pub voters: usize,
     pub healthy: usize,
 }
 
-impl Tally {
+impl VoteCount {
     /// The number of voters that must agree.
     pub fn quorum(self) -> usize {
         self.voters / 2 + 1
@@ -81,7 +81,7 @@ impl Tally {
     }
 }
 
-impl fmt::Display for Tally {
+impl fmt::Display for VoteCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "voters {}, quorum {}, healthy {}", self.voters, self.quorum(), self.healthy)
     }
@@ -158,29 +158,29 @@ impl View {
     }
 
     /// The votes of the present members.
-    pub fn tally(&self) -> Tally {
-        Tally { voters: self.voters().count(), healthy: self.voters().filter(|voter| self.is_healthy(voter)).count() }
+    pub fn tally(&self) -> VoteCount {
+        VoteCount { voters: self.voters().count(), healthy: self.voters().filter(|voter| self.is_healthy(voter)).count() }
     }
 
     /// The votes after the removal of `member`.
-    pub fn tally_without(&self, member: &MemberView) -> Tally {
-        let Tally { voters, healthy } = self.tally();
+    pub fn tally_without(&self, member: &MemberView) -> VoteCount {
+        let VoteCount { voters, healthy } = self.tally();
         if member.is_learner {
-            return Tally { voters, healthy };
+            return VoteCount { voters, healthy };
         }
-        Tally { voters: voters - 1, healthy: healthy - usize::from(self.is_healthy(member)) }
+        VoteCount { voters: voters - 1, healthy: healthy - usize::from(self.is_healthy(member)) }
     }
 
     /// The votes after the promotion of the learner `member`.
-    pub fn tally_with(&self, member: &MemberView) -> Tally {
-        let Tally { voters, healthy } = self.tally();
-        Tally { voters: voters + 1, healthy: healthy + usize::from(self.is_healthy(member)) }
+    pub fn tally_with(&self, member: &MemberView) -> VoteCount {
+        let VoteCount { voters, healthy } = self.tally();
+        VoteCount { voters: voters + 1, healthy: healthy + usize::from(self.is_healthy(member)) }
     }
 
     /// The votes after adding a voter that has not been started.
-    pub fn tally_with_unstarted(&self) -> Tally {
-        let Tally { voters, healthy } = self.tally();
-        Tally { voters: voters + 1, healthy }
+    pub fn tally_with_unstarted(&self) -> VoteCount {
+        let VoteCount { voters, healthy } = self.tally();
+        VoteCount { voters: voters + 1, healthy }
     }
 
     /// Index of the last committed entry: as the leader reports it, or else the highest that any
@@ -236,7 +236,7 @@ mod tests {
     fn leader_is_followed_by_most_voters() {
         let lone = View { members: vec![voter(1, follows(1, 2)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
         assert_eq!(lone.leader(), Some(3));
-        assert_eq!(lone.tally(), Tally { voters: 3, healthy: 2 });
+        assert_eq!(lone.tally(), VoteCount { voters: 3, healthy: 2 });
         assert_eq!(lone.problem(&lone.members[0]).unwrap(), "follows 1, which the others do not");
         let candidate = View { members: vec![voter(1, follows(0, 50)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
         assert_eq!(candidate.leader(), Some(3));
@@ -251,10 +251,10 @@ mod tests {
             Answer::Status(MemberStatus { leader: 3, read_error: Some("read timed out".to_owned()), ..MemberStatus::default() });
         let view =
             View { members: vec![voter(1, Answer::Unreachable("refused".to_owned())), voter(2, slow), voter(3, follows(3, 5))] };
-        assert_eq!(view.tally(), Tally { voters: 3, healthy: 1 });
+        assert_eq!(view.tally(), VoteCount { voters: 3, healthy: 1 });
         assert!(!view.tally().has_quorum());
-        assert_eq!(view.tally_without(&view.members[0]), Tally { voters: 2, healthy: 1 });
-        assert_eq!(view.tally_without(&view.members[2]), Tally { voters: 2, healthy: 0 });
+        assert_eq!(view.tally_without(&view.members[0]), VoteCount { voters: 2, healthy: 1 });
+        assert_eq!(view.tally_without(&view.members[2]), VoteCount { voters: 2, healthy: 0 });
     }
 
     #[test]
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn a_quorum_is_more_than_half() {
         for (voters, quorum) in [(0, 1), (1, 1), (2, 2), (3, 2), (4, 3), (5, 3)] {
-            assert_eq!(Tally { voters, healthy: 0 }.quorum(), quorum);
+            assert_eq!(VoteCount { voters, healthy: 0 }.quorum(), quorum);
         }
     }
 }

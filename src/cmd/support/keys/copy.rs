@@ -68,7 +68,7 @@ impl CopyArgs {
             let error = CliError::new(Kind::General, format!("{} does not exist", quote(&source)));
             return Err(if self.recursive { error } else { error.hint("For a directory, use --recursive.") });
         }
-        let mut job = Job { client, source, target, mode, overwrite: self.overwrite, done: 0 };
+        let mut job = CopyJob { client, source, target, mode, overwrite: self.overwrite, done: 0 };
         let mut plan = output.list();
         while let Some(batch) = job.next_batch(&mut names).await? {
             job.check_targets(&batch).await?;
@@ -93,7 +93,7 @@ impl CopyArgs {
 /// Keys with their new names.
 type Batch = Vec<(KeyValue, Bytes)>;
 
-struct Job<'c> {
+struct CopyJob<'c> {
     client: &'c Client,
     source: Bytes,
     target: Bytes,
@@ -102,7 +102,7 @@ struct Job<'c> {
     done: u64,
 }
 
-impl Job<'_> {
+impl CopyJob<'_> {
     async fn next_batch(&self, scan: &mut Scan<'_>) -> Result<Option<Batch>, CliError> {
         let (mut batch, mut bytes) = (Batch::new(), 0);
         while let Some(kv) = scan.peek().await? {

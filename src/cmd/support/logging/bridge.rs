@@ -36,12 +36,12 @@ pub fn install() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::support::logging::{Level as Shown, config::Format, tests::logged};
+    use crate::cmd::support::logging::{Level as Shown, config::LogFormat, tests::logged};
 
     #[test]
     fn warnings_and_errors_of_libraries_are_logged_with_their_module() {
         install();
-        let text = logged(Shown::Debug, Format::Console, || {
+        let text = logged(Shown::Debug, LogFormat::Console, || {
             log::info!("chatter");
             log::warn!(target: ENGINE_RECOVERY, "Truncating log file due to broken batch: Corruption");
             log::warn!(target: "raft_engine::engine", "a {} tail", "torn");

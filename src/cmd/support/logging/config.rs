@@ -9,7 +9,7 @@ pub const FATAL: &str = "fatal";
 
 /// Format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Format {
+pub enum LogFormat {
     /// One JSON object.
     #[default]
     Json,
@@ -21,7 +21,7 @@ pub enum Format {
 
 /// An output of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
+pub enum LogOutput {
     Stderr,
     Stdout,
     File(PathBuf),
@@ -43,15 +43,15 @@ pub struct Rotation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
     pub level: Level,
-    pub format: Format,
+    pub format: LogFormat,
     /// If empty, nothing is logged.
-    pub outputs: Vec<Output>,
+    pub outputs: Vec<LogOutput>,
     /// Applies to the one file in `outputs`.
     pub rotation: Option<Rotation>,
 }
 
 impl Default for LogConfig {
     fn default() -> Self {
-        Self { level: Level::Info, format: Format::Json, outputs: vec![Output::Stderr], rotation: None }
+        Self { level: Level::Info, format: LogFormat::Json, outputs: vec![LogOutput::Stderr], rotation: None }
     }
 }

@@ -8,7 +8,7 @@ use tracing::{
     field::{Field, Visit},
 };
 
-use super::config::{FATAL, Format};
+use super::config::{FATAL, LogFormat};
 
 /// The name of the field with an event's text in `tracing`.
 const MESSAGE: &str = "message";
@@ -63,22 +63,22 @@ impl Stamp {
 
 /// A log line. Its buffers are reused for the next line.
 #[derive(Default)]
-pub struct Line {
+pub struct LogLine {
     text: String,
     fields: Fields,
 }
 
-impl Line {
+impl LogLine {
     /// Replaces the line by the text of an event.
-    pub fn fill(&mut self, format: Format, stamp: &Stamp, event: &Event<'_>) {
+    pub fn fill(&mut self, format: LogFormat, stamp: &Stamp, event: &Event<'_>) {
         self.fields.clear(format);
         event.record(&mut self.fields);
         self.text.clear();
         let metadata = event.metadata();
         match format {
-            Format::Json => self.fill_json(stamp, metadata),
-            Format::Terminal { colour } => self.fill_terminal(stamp, metadata, colour),
-            Format::Console => self.fill_console(stamp, metadata),
+            LogFormat::Json => self.fill_json(stamp, metadata),
+            LogFormat::Terminal { colour } => self.fill_terminal(stamp, metadata, colour),
+            LogFormat::Console => self.fill_console(stamp, metadata),
         }
         self.text.push('\n');
     }
@@ -150,12 +150,12 @@ fn push_caller(text: &mut String, metadata: &Metadata<'_>) {
 struct Fields {
     message: String,
     rest: String,
-    format: Format,
+    format: LogFormat,
     scratch: String,
 }
 
 impl Fields {
-    fn clear(&mut self, format: Format) {
+    fn clear(&mut self, format: LogFormat) {
         self.message.clear();
         self.rest.clear();
         self.format = format;
@@ -163,9 +163,9 @@ impl Fields {
 
     fn key(&mut self, field: &Field) {
         let (comma, colon) = match self.format {
-            Format::Json => (",", ":"),
-            Format::Console => (", ", ": "),
-            Format::Terminal { .. } => return push(&mut self.rest, format_args!(" {}=", field.name())),
+            LogFormat::Json => (",", ":"),
+            LogFormat::Console => (", ", ": "),
+            LogFormat::Terminal { .. } => return push(&mut self.rest, format_args!(" {}=", field.name())),
         };
         self.rest.push_str(comma);
         push_quoted(&mut self.rest, field.name());

@@ -11,7 +11,7 @@ mod line;
 mod queue;
 mod sink;
 
-pub use config::{FATAL, Format, LogConfig, Output, Rotation};
+pub use config::{FATAL, LogConfig, LogFormat, LogOutput, Rotation};
 
 use std::{cell::RefCell, sync::Arc};
 
@@ -23,7 +23,7 @@ use tracing_subscriber::{
     layer::{Context, Layer, SubscriberExt},
 };
 
-use line::{Line, Stamp};
+use line::{LogLine, Stamp};
 use queue::Queue;
 use quorate_core::config::LogLevel as Level;
 use sink::Sink;
@@ -51,7 +51,7 @@ pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
 /// Writes events as lines.
 struct LogLayer {
     level: Arc<RwLock<Level>>,
-    format: Format,
+    format: LogFormat,
     queue: Queue,
     zone: TimeZone,
 }
@@ -91,7 +91,7 @@ impl LogLayer {
 }
 
 thread_local! {
-    static LINE: RefCell<Line> = RefCell::default();
+    static LINE: RefCell<LogLine> = RefCell::default();
 }
 
 impl<S: Subscriber> Layer<S> for LogLayer {
@@ -109,14 +109,14 @@ impl<S: Subscriber> Layer<S> for LogLayer {
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let stamp = Stamp::now(&self.zone);
-        let write = |line: &mut Line| {
+        let write = |line: &mut LogLine| {
             line.fill(self.format, &stamp, event);
             self.queue.write(line.bytes(), event.metadata().target() == FATAL);
         };
         LINE.with(|shared| match shared.try_borrow_mut() {
             Ok(mut line) => write(&mut line),
             // A value logs another event while it is formatted.
-            Err(_) => write(&mut Line::default()),
+            Err(_) => write(&mut LogLine::default()),
         });
     }
 }
@@ -130,10 +130,10 @@ mod tests {
     use super::*;
 
     /// The text that `emit` writes to a log file with this level and format.
-    pub fn logged(level: Level, format: Format, emit: impl FnOnce()) -> String {
+    pub fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
-        let config = LogConfig { level, format, outputs: vec![Output::File(path.clone())], rotation: None };
+        let config = LogConfig { level, format, outputs: vec![LogOutput::File(path.clone())], rotation: None };
         let subscriber = Registry::default().with(LogLayer::new(&config).unwrap());
         tracing::subscriber::with_default(subscriber, emit);
         fs::read_to_string(path).unwrap()
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn json_fields_are_in_order() {
-        let line = logged(Level::Info, Format::Json, || {
+        let line = logged(Level::Info, LogFormat::Json, || {
             tracing::info!("local-member-id" = "8e9e05c52164694d", term = 7_u64, ok = true, ratio = 0.5, error = %"a \"b\"\n", "elected leader");
         });
         assert!(line.ends_with("}\n") && line.lines().count() == 1);
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn console_line_is_tab_separated() {
-        let text = logged(Level::Info, Format::Console, || {
+        let text = logged(Level::Info, LogFormat::Console, || {
             tracing::warn!(count = 2, name = "a", "one");
             tracing::info!("two");
         });
@@ -184,7 +184,7 @@ mod tests {
             tracing::error!(target: FATAL, "f");
         };
         let messages = |level| {
-            let text = logged(level, Format::Console, emit);
+            let text = logged(level, LogFormat::Console, emit);
             text.lines().map(|line| line.split('\t').nth(3).unwrap().to_owned()).collect::<String>()
         };
         assert_eq!(messages(Level::Debug), "diwef");
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn other_crates_are_logged_from_error_upwards() {
-        let text = logged(Level::Debug, Format::Console, || {
+        let text = logged(Level::Debug, LogFormat::Console, || {
             tracing::debug!(target: "h2::proto", "frame");
             tracing::info!(target: "quoratecousin", "chat");
             tracing::warn!(target: "h2::proto::ping_pong", "recv PING ack that we never sent");
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn fatal_events_have_level_fatal() {
-        let line = logged(Level::Error, Format::Json, || tracing::error!(target: FATAL, "the end"));
+        let line = logged(Level::Error, LogFormat::Json, || tracing::error!(target: FATAL, "the end"));
         assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["level"], "fatal");
     }
 
@@ -222,14 +222,14 @@ mod tests {
                 f.write_str("outer")
             }
         }
-        let text = logged(Level::Info, Format::Json, || tracing::info!(value = %Chatty, "with a value"));
+        let text = logged(Level::Info, LogFormat::Json, || tracing::info!(value = %Chatty, "with a value"));
         assert!(text.contains("with a value") || text.contains("inner"), "{text}");
         assert!(text.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()));
     }
 
     #[test]
     fn a_file_that_cannot_be_opened_is_named() {
-        let config = LogConfig { outputs: vec![Output::File("/nonexistent/log".into())], ..LogConfig::default() };
+        let config = LogConfig { outputs: vec![LogOutput::File("/nonexistent/log".into())], ..LogConfig::default() };
         let error = LogLayer::new(&config).err().unwrap();
         assert!(error.to_string().starts_with("can't open the log file /nonexistent/log: "), "{error}");
     }

@@ -12,7 +12,7 @@ use std::{
 
 use jiff::{Timestamp, tz::TimeZone};
 
-use super::config::{Output, Rotation};
+use super::config::{LogOutput, Rotation};
 
 const SECS_PER_DAY: u64 = 24 * 60 * 60;
 
@@ -23,14 +23,14 @@ pub struct Sink {
 
 impl Sink {
     /// Opens the outputs. Existing files are appended to.
-    pub fn open(outputs: &[Output], rotation: Option<&Rotation>) -> anyhow::Result<Self> {
+    pub fn open(outputs: &[LogOutput], rotation: Option<&Rotation>) -> anyhow::Result<Self> {
         let writers = outputs.iter().map(|output| {
             let target = match output {
-                Output::Stderr => Target::Stderr,
-                Output::Stdout => Target::Stdout,
-                Output::File(path) => {
+                LogOutput::Stderr => Destination::Stderr,
+                LogOutput::Stdout => Destination::Stdout,
+                LogOutput::File(path) => {
                     let failed = |error: io::Error| anyhow::anyhow!("can't open the log file {}: {error}", path.display());
-                    Target::File(LogFile::open(path, rotation.cloned()).map_err(failed)?)
+                    Destination::File(LogFile::open(path, rotation.cloned()).map_err(failed)?)
                 }
             };
             Ok(Writer { target, lines_lost: 0 })
@@ -48,7 +48,7 @@ impl Sink {
 }
 
 struct Writer {
-    target: Target,
+    target: Destination,
     lines_lost: u64,
 }
 
@@ -67,22 +67,22 @@ impl Writer {
     }
 }
 
-enum Target {
+enum Destination {
     Stderr,
     Stdout,
     File(LogFile),
 }
 
-impl Target {
+impl Destination {
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
         match self {
-            Target::Stderr => io::stderr().lock().write_all(line),
-            Target::Stdout => {
+            Destination::Stderr => io::stderr().lock().write_all(line),
+            Destination::Stdout => {
                 let mut stdout = io::stdout().lock();
                 stdout.write_all(line)?;
                 stdout.flush()
             }
-            Target::File(file) => file.write(line),
+            Destination::File(file) => file.write(line),
         }
     }
 }
@@ -242,13 +242,13 @@ mod tests {
 
     #[test]
     fn lost_lines_are_counted_and_reported_later() {
-        let mut writer = Writer { target: Target::File(full_device()), lines_lost: 0 };
+        let mut writer = Writer { target: Destination::File(full_device()), lines_lost: 0 };
         writer.write(b"a\n");
         writer.write(b"b\n");
         assert_eq!(writer.lines_lost, 2);
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
-        writer.target = Target::File(LogFile::open(&path, None).unwrap());
+        writer.target = Destination::File(LogFile::open(&path, None).unwrap());
         writer.write(b"c\n");
         assert_eq!(
             fs::read_to_string(path).unwrap(),

@@ -40,13 +40,13 @@ pub struct EndpointFlags {
 
 /// A member's address, with the priority and weight of its DNS record.
 #[derive(Debug)]
-pub struct Target {
+pub struct MemberAddress {
     pub url: String,
     pub priority: u16,
     pub weight: u16,
 }
 
-impl Target {
+impl MemberAddress {
     /// Returns `host:port`.
     pub fn host_and_port(&self) -> &str {
         self.url.split_once("://").map_or(&*self.url, |(_, rest)| rest).trim_end_matches('/')
@@ -56,11 +56,11 @@ impl Target {
 impl EndpointFlags {
     /// Returns the usable members from DNS, or else those of `--endpoints`. `own` is the proxy's
     /// address, and `ca` verifies members from DNS.
-    pub async fn targets(&self, own: SocketAddr, ca: Option<PathBuf>) -> anyhow::Result<Vec<Target>> {
+    pub async fn targets(&self, own: SocketAddr, ca: Option<PathBuf>) -> anyhow::Result<Vec<MemberAddress>> {
         let mut targets = if self.discovery_srv.is_empty() { Vec::new() } else { self.discover(ca).await? };
         if targets.is_empty() {
             let given = self.endpoints.iter().filter(|url| !url.is_empty());
-            targets.extend(given.map(|url| Target { url: url.clone(), priority: 0, weight: 0 }));
+            targets.extend(given.map(|url| MemberAddress { url: url.clone(), priority: 0, weight: 0 }));
         }
         ensure!(!targets.is_empty(), "no endpoints found");
         let is_own =
@@ -73,7 +73,7 @@ impl EndpointFlags {
         Ok(targets)
     }
 
-    async fn discover(&self, ca: Option<PathBuf>) -> anyhow::Result<Vec<Target>> {
+    async fn discover(&self, ca: Option<PathBuf>) -> anyhow::Result<Vec<MemberAddress>> {
         let (domain, service_name) = (self.discovery_srv.clone(), self.discovery_srv_name.clone());
         let mut targets = Vec::new();
         for (url, record) in
@@ -85,7 +85,7 @@ impl EndpointFlags {
                 tracing::warn!(url, %error, "ignoring a discovered endpoint");
                 continue;
             }
-            targets.push(Target { url, priority: record.priority, weight: record.weight });
+            targets.push(MemberAddress { url, priority: record.priority, weight: record.weight });
         }
         Ok(targets)
     }
