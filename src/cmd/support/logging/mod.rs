@@ -28,9 +28,9 @@ use queue::Queue;
 use quorate_core::config::LogLevel as Level;
 use sink::Sink;
 
-/// Our own events, and those of the consensus library, which report elections. Other crates are
+/// The events of our own crates, and those of the consensus library, which report elections. Other crates are
 /// logged from level error upwards.
-const OWN_TARGETS: [&str; 2] = [env!("CARGO_CRATE_NAME"), "raft"];
+const OWN_TARGETS: [&str; 6] = ["quorate", "quorate_core", "quorate_raft", "quorate_state", "quorate_storage", "raft"];
 
 /// Installs the logger for the whole process. Can be called once. Returns a function that changes its
 /// level.
@@ -202,8 +202,9 @@ mod tests {
             tracing::warn!(target: "h2::proto::ping_pong", "recv PING ack that we never sent");
             tracing::error!(target: "hyper", "trouble");
             tracing::info!(target: "raft", "became leader");
+            tracing::info!(target: "quorate_core::startup", "ready");
         });
-        assert_eq!(text.lines().count(), 2);
+        assert_eq!(text.lines().count(), 3);
         assert!(text.contains("trouble") && text.contains("became leader"));
     }
 
