@@ -13,7 +13,7 @@ use std::ffi::OsString;
 
 /// Enable, disable or show authentication
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     /// Enable authentication; the user root must exist
     #[command(override_usage = "quorate auth enable")]
     Enable(NoArgs),
@@ -27,14 +27,14 @@ pub enum Verb {
 
 /// Arguments of a command that accepts none.
 #[derive(Clone, Debug, clap::Args)]
-pub struct NoArgs {
+pub(crate) struct NoArgs {
     /// Nothing
     #[arg(num_args = 0.., hide = true)]
     args: Vec<OsString>,
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (name, NoArgs { args }) = match &self {
             Self::Enable(args) => ("enable", args),
             Self::Disable(args) => ("disable", args),

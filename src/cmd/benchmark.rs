@@ -19,7 +19,7 @@ use super::{
 const UNKNOWN_WORD: Kind = Kind::Command(255);
 
 /// Runs a command line without the program's name.
-pub fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
+pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
     let mut root = Cli::command().name("benchmark");
     root.build();
     let mut line = command_line::read(&root, Personality::Quorate, args).map_err(|error| error.with_kind(UNKNOWN_WORD))?;

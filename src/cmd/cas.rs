@@ -13,7 +13,7 @@ use std::{ffi::OsString, fs, path::PathBuf};
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent")]
 #[command(group = clap::ArgGroup::new("condition").required(true))]
-pub struct Args {
+pub(crate) struct Args {
     /// Key to write
     #[arg(value_name = "KEY")]
     name: OsString,
@@ -44,7 +44,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let key = key::bytes(self.name);
         let value = match &self.file {
             Some(path) => fs::read(path).map_err(CliError::of_file(path))?.into(),

@@ -45,7 +45,7 @@ const STDDEV_MAX: f64 = 0.1;
 /// Check the speed and the memory use of the cluster
 #[derive(Clone, Debug, clap::Subcommand)]
 #[command(after_help = "Examples:\n  quorate check perf\n  quorate check datascale")]
-pub enum Verb {
+pub(crate) enum Verb {
     Perf(PerfArgs),
     Datascale(DatascaleArgs),
 }
@@ -53,7 +53,7 @@ pub enum Verb {
 /// Check that the cluster sustains a rate of writes for a minute
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  quorate check perf --load m")]
-pub struct PerfArgs {
+pub(crate) struct PerfArgs {
     /// Writes per second: s (150), m (1000), l (8000) or xl (15000)
     #[arg(long, default_value = "s")]
     load: String,
@@ -70,7 +70,7 @@ pub struct PerfArgs {
 /// Check how much memory the first endpoint needs for a number of keys
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  quorate check datascale --load m")]
-pub struct DatascaleArgs {
+pub(crate) struct DatascaleArgs {
     /// Keys to write: s (10000), m (100000), l (1000000) or xl (3000000)
     #[arg(long, default_value = "s")]
     load: String,
@@ -112,7 +112,7 @@ struct Writer<'a> {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Perf(args) => Box::pin(args.run(context)).await,
             Self::Datascale(args) => Box::pin(args.run(context)).await,

@@ -14,7 +14,7 @@ use std::ffi::OsString;
 /// Compact the history up to a revision
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate compaction [options] <revision>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Oldest revision to keep
     #[arg(value_name = "REVISION", num_args = 0..)]
     args: Vec<OsString>,
@@ -25,7 +25,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [revision] = &self.args[..] else { return Err(CliError::bad_args("compaction command needs 1 argument")) };
         let revision = parse_int(&key::text(revision), 10).map_err(|error| CliError::caused(Kind::General, error))?;
         let request = CompactionRequest { revision, physical: self.physical };

@@ -10,13 +10,13 @@ use super::support::{
 ///
 /// The copies have the values of one revision and the leases of the originals. One transaction copies up to 64 keys or 1 MB.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     keys: CopyArgs,
 }
 
 impl Args {
-    pub async fn run(self, session: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CliError> {
         self.keys.run(session, Mode::Copy).await
     }
 }

@@ -16,7 +16,7 @@ use std::{path::PathBuf, time::Instant};
 /// Defragment the storage of the members at the endpoints
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate defrag [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Defragment all members of the cluster
     #[arg(long)]
     cluster: bool,
@@ -29,7 +29,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (output, has_rows) = (context.output()?, context.global.output.is_some());
         if let Some(data_dir) = self.data_dir {
             return Offline { data_dir }.run(&output);
@@ -62,14 +62,14 @@ impl Args {
 
 /// Defragment the data directory of a stopped member
 #[derive(Debug, clap::Args)]
-pub struct Offline {
+pub(crate) struct Offline {
     /// Data directory of the member
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
 }
 
 impl Offline {
-    pub fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = self.data_dir.display();
         let (before, after) = defragment(&self.data_dir)
             .map_err(|error| CliError::new(Kind::General, format!("Failed to defragment etcd data[{path}] ({error})")))?;

@@ -22,7 +22,7 @@ const CONFIRM_DELAY: Duration = Duration::from_secs(2);
 /// Remove a key or a range of keys
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate del [options] <key> [range_end]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Key, and the end of the range (exclusive)
     #[arg(value_name = "KEY [RANGE_END]", num_args = 0..)]
     args: Vec<OsString>,
@@ -53,7 +53,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(mut self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         let ask = self.args.len() == 2 && !self.range;
         let (condition, dry_run) = (self.if_mod_rev.take(), std::mem::take(&mut self.dry_run));
         let request = self.request()?;
@@ -82,7 +82,7 @@ impl Args {
     ///
     /// # Errors
     /// Wrong arguments: exit code 128.
-    pub fn request(self) -> Result<DeleteRangeRequest, CliError> {
+    pub(crate) fn request(self) -> Result<DeleteRangeRequest, CliError> {
         if self.dry_run || self.if_mod_rev.is_some() {
             return Err(CliError::bad_args("del --dry-run and --if-mod-rev cannot be part of a transaction"));
         }

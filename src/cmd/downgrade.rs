@@ -8,7 +8,7 @@ use super::support::{args::unused_args::UnusedArgs, client::Retry, context::Cont
 
 /// Prepare the cluster for members of the previous minor version
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     /// Check whether the cluster can be downgraded
     #[command(override_usage = "quorate downgrade validate <TARGET_VERSION>")]
     Validate(VersionArg),
@@ -21,14 +21,14 @@ pub enum Verb {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub struct VersionArg {
+pub(crate) struct VersionArg {
     /// Major and minor version, such as 3.6
     #[arg(value_name = "TARGET_VERSION", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (step, action, version, retry) = match self {
             Self::Validate(target) => ("validate", DowngradeAction::Validate, target.version()?, Retry::Idempotent),
             Self::Enable(target) => ("enable", DowngradeAction::Enable, target.version()?, Retry::AtMostOnce),

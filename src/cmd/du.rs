@@ -14,7 +14,7 @@ use std::ffi::OsString;
 ///
 /// Bytes are those of keys and values, without compression. Versions include the history.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Count only the keys with this prefix
     prefix: Option<OsString>,
     /// Levels of paths to show below the prefix
@@ -23,7 +23,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
         let request = UsageRequest { prefix: key::bytes(self.prefix.unwrap_or_default()), depth: self.depth };
         let call = session

@@ -19,7 +19,7 @@ use std::{env, ffi::OsString, fs, path::Path};
 /// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease. A final newline is removed unless the old value had one. If
 /// another client has changed the key meanwhile, that change is shown, your text is kept in a file, and the exit code is 7.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Key to change or create
     #[arg(value_name = "KEY")]
     name: OsString,
@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session, endpoints: &[String]) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session, endpoints: &[String]) -> Result<(), CliError> {
         let key = key::bytes(self.name);
         let old = requests::get(client, &key, 0).await?.0.unwrap_or(KeyValue { key, ..Default::default() });
         if old.value.contains(&0) || str::from_utf8(&old.value).is_err() {

@@ -28,7 +28,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// each leader's key and proposal, and each new proposal, until a signal.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate elect [options] <election-name> [proposal]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Name of the election, and the value that the leader's key gets
     #[arg(value_name = "NAME [PROPOSAL]", num_args = 0..)]
     args: Vec<OsString>,
@@ -39,7 +39,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let mut args = self.args.into_iter().map(key::bytes);
         let (Some(name), proposal, None) = (args.next(), args.next(), args.next()) else {
             return Err(CliError::bad_args("elect takes one election name argument and an optional proposal argument"));

@@ -34,7 +34,7 @@ use std::{
 /// All keys are read at one revision. Bytes that are not UTF-8 are written in base64. History and users are not exported: use
 /// `snapshot save` for backups.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Export only the keys that begin with this
     prefix: Option<OsString>,
 
@@ -67,7 +67,7 @@ struct Checkpoint {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         if output.decode() != Decode::Auto || self.file.is_none() && output.has_layout() && output.layout() != Layout::Ndjson {
             return Err(CliError::bad_args("export has only one format").hint("For others, use `quorate get --prefix --output`."));
         }

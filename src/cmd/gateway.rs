@@ -26,13 +26,13 @@ use quorate_core::{config::LogLevel, security::tls::Socket};
 /// Forward TCP connections to the members of a cluster
 #[derive(Debug, clap::Parser)]
 #[command(name = "gateway", disable_help_subcommand = true)]
-pub enum Cli {
+pub(crate) enum Cli {
     /// Start the gateway
     Start(Flags),
 }
 
 #[derive(Debug, clap::Args)]
-pub struct Flags {
+pub(crate) struct Flags {
     #[command(flatten)]
     endpoints: EndpointFlags,
 
@@ -46,7 +46,7 @@ pub struct Flags {
 }
 
 impl Cli {
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let Self::Start(flags) = self;
         process::run(LogLevel::Info, Box::pin(serve(flags)))
     }

@@ -13,7 +13,7 @@ type Files = Vec<(String, Vec<u8>)>;
 /// Write completion scripts, manual pages or docs
 #[derive(Debug, Parser)]
 #[command(name = "generate", subcommand_required = false, disable_help_subcommand = true)]
-pub struct Cli {
+pub(crate) struct Cli {
     #[command(subcommand)]
     what: What,
 }
@@ -53,7 +53,7 @@ impl Cli {
     ///
     /// # Errors
     /// The directory cannot be written: exit code 6.
-    pub fn run(self, mut root: Command) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self, mut root: Command) -> Result<ExitCode, CliError> {
         root.build();
         let root = &root;
         match self.what {

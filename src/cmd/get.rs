@@ -23,7 +23,7 @@ const NEEDS: &str = "get command needs one argument as key and an optional argum
 /// Get a key or a range of keys
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate get [options] <key> [range_end]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Key, and the end of the range (exclusive)
     #[arg(value_name = "KEY [RANGE_END]", num_args = 0..)]
     args: Vec<OsString>,
@@ -94,7 +94,7 @@ fn number(text: &str) -> Result<i64, NumberError> {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (count_only, values_only, stream) = (self.count_only, self.print_value_only, self.stream);
         let request = self.request()?;
         let session = context.session()?;
@@ -146,7 +146,7 @@ impl Args {
     ///
     /// # Errors
     /// Wrong arguments: exit code 128. An unknown order, target or consistency: 4.
-    pub fn request(self) -> Result<RangeRequest, CliError> {
+    pub(crate) fn request(self) -> Result<RangeRequest, CliError> {
         let (key, range_end) = {
             if self.keys_only && self.count_only && !self.args.is_empty() && !(self.prefix && self.from_key) {
                 let text = "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
@@ -209,7 +209,7 @@ impl PlainOrder for RangeRequest {
 ///
 /// # Errors
 /// An unknown letter: exit code 4.
-pub fn serializable(level: &str) -> Result<bool, CliError> {
+pub(crate) fn serializable(level: &str) -> Result<bool, CliError> {
     match level {
         "s" => Ok(true),
         "l" => Ok(false),

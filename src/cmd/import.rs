@@ -30,7 +30,7 @@ const LINE_BYTES_MAX: u64 = 64 << 20;
 /// The syntax of a file is checked before the first write. Keys that already have their value are not written again. So to resume
 /// an interrupted import, run the same command again.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Lines of JSON with "key" and "value", or - for standard input
     file: PathBuf,
 
@@ -77,7 +77,7 @@ struct Counts {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let mut counts = Counts::default();
         let done = progress::until_signal(Box::pin(self.import(client, &mut counts))).await;
         let (Counts { written, unchanged, .. }, skipped) = (&counts, counts.existing + counts.leased);

@@ -44,7 +44,7 @@ printed after the key and value.";
 /// passed on. Under the name quorate, losing the lock meanwhile is an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]", after_long_help = FENCED)]
-pub struct Args {
+pub(crate) struct Args {
     /// Name of the lock, and a command
     #[arg(value_name = "NAME [COMMAND]", num_args = 0..)]
     args: Vec<OsString>,
@@ -63,7 +63,7 @@ fn number(text: &str) -> Result<i64, NumberError> {
 }
 
 impl Args {
-    pub async fn run(mut self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         if self.args.is_empty() {
             return Err(CliError::bad_args("lock takes a lock name argument and an optional command to execute"));
         }

@@ -29,14 +29,14 @@ const SILENCES_MAX: u32 = 120;
 /// The list begins at the last compaction. The store records no times, so a time is shown only for Kubernetes objects: the latest
 /// time of change that the object itself names.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Key, which may have been deleted
     #[arg(value_name = "KEY")]
     name: OsString,
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let key = key::bytes(self.name);
         let (present, now) = requests::get(client, &key, 0).await?;
         let end = present.as_ref().map_or(now, |kv| kv.mod_revision);

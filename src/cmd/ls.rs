@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 /// List the keys and directories below a prefix, with counts
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Directory to list; the final / is optional
     prefix: Option<OsString>,
 
@@ -15,7 +15,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, session: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CliError> {
         let mut children =
             Children::of_directory(&session.client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
         let mut list = session.output.list();

@@ -35,7 +35,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 /// Leases and revisions are not copied. The number of copied changes is printed every 30 seconds.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate make-mirror [options] <destination>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Endpoint of the other cluster
     #[arg(value_name = "DESTINATION", num_args = 0..)]
     args: Vec<OsString>,
@@ -87,7 +87,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [endpoint] = &self.args[..] else { return Err(CliError::bad_args("make-mirror takes one destination argument")) };
         if self.no_dest_prefix && !self.dest_prefix.is_empty() {
             return Err(CliError::bad_args("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"));

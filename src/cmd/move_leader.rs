@@ -18,7 +18,7 @@ use std::ffi::OsString;
 /// Transfer leadership to another member
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate move-leader <transferee-member-id>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Member to become the leader, in hexadecimal
     #[arg(value_name = "MEMBER", num_args = 0..)]
     args: Vec<OsString>,
@@ -29,7 +29,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [target] = &self.args[..] else { return Err(CliError::bad_args("move-leader command needs 1 argument")) };
         let to = parse_uint(&key::text(target), 16).map_err(|error| CliError::caused(Kind::BadArgs, error))?;
         let output = context.output()?;

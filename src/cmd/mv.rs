@@ -11,13 +11,13 @@ use super::support::{
 /// One transaction moves up to 64 keys or 1 MB, so each key always has exactly one of its names. Leases are kept. If another
 /// client changes a key meanwhile, the command stops; run it again to move the rest.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     keys: CopyArgs,
 }
 
 impl Args {
-    pub async fn run(self, session: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), CliError> {
         self.keys.run(session, Mode::Move).await
     }
 }

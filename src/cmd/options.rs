@@ -14,7 +14,7 @@ use clap::{Args as _, Command};
 /// List the global options
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate options")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
@@ -23,7 +23,7 @@ pub struct Args {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn print(personality: Personality) -> Result<(), CliError> {
+pub(crate) fn print(personality: Personality) -> Result<(), CliError> {
     let mut command = Global::augment_args(Command::new("options").disable_help_flag(true))
         .help_template("{all-args}")
         .mut_args(|arg| global::for_program(personality, arg));

@@ -26,7 +26,7 @@ const NEEDS: &str = "put command needs 1 argument and input from stdin or 2 argu
 /// (put -- -key -value).
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate put [options] <key> <value>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Key, and value unless it comes from standard input
     #[arg(value_name = "KEY [VALUE]", num_args = 0..)]
     args: Vec<OsString>,
@@ -65,7 +65,7 @@ fn seconds(text: &str) -> Result<i64, NumberError> {
 }
 
 impl Args {
-    pub async fn run(mut self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         let (ttl, dry_run) = (self.ttl.take(), std::mem::take(&mut self.dry_run));
         let mut request = self.request(|| {
             let mut value = Vec::new();
@@ -109,7 +109,7 @@ impl Args {
     ///
     /// # Errors
     /// Wrong arguments: exit code 128.
-    pub fn request(self, read: impl FnOnce() -> io::Result<Vec<u8>>) -> Result<PutRequest, CliError> {
+    pub(crate) fn request(self, read: impl FnOnce() -> io::Result<Vec<u8>>) -> Result<PutRequest, CliError> {
         if self.ttl.is_some() {
             return Err(CliError::bad_args(
                 "put --ttl grants a lease, which a transaction cannot do: grant the lease first, and use --lease",

@@ -13,7 +13,7 @@ use std::ffi::OsString;
 
 /// Limit the keys below a prefix
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     /// Set the limits of a prefix; they replace its earlier limits
     Set {
         /// Prefix of existing keys
@@ -35,7 +35,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
         session.output.check_rows()?;
         let set = async |prefix, keys_max, bytes_max| {

@@ -19,7 +19,7 @@ use std::ffi::OsString;
 
 /// Manage roles
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     /// Add a role
     #[command(override_usage = "quorate role add <role name>")]
     Add {
@@ -70,7 +70,7 @@ pub enum Verb {
 
 /// How far a permission reaches.
 #[derive(Clone, Copy, Debug, clap::Args)]
-pub struct Reach {
+pub(crate) struct Reach {
     /// All keys that begin with the key
     #[arg(long)]
     prefix: bool,
@@ -104,7 +104,7 @@ impl Reach {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Add { args } => {
                 let [name] = &args[..] else {

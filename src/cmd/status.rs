@@ -30,7 +30,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Without --watch, the exit code is 1 if the cluster has no quorum.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate status [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Keep the page up to date until Ctrl-C
     #[arg(long)]
     watch: bool,
@@ -41,7 +41,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         context.output()?.check_rows()?;
         let mut context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
         if self.watch && !context.line.has("command-timeout") {

@@ -16,7 +16,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 ///
 /// Each member counts its own clients. A transaction counts as if its compares hold.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Ask all members of the cluster
     #[arg(long)]
     cluster: bool,
@@ -32,7 +32,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let endpoints = endpoints(context, self.cluster).await?;
         let clients =
             endpoints.iter().map(|endpoint| Client::for_endpoint(&context.global, endpoint)).collect::<Result<Vec<_>, _>>()?;

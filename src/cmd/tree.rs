@@ -12,7 +12,7 @@ use std::ffi::OsString;
 
 /// Draw the keys below a prefix as a tree, with counts
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Directory to draw; the final / is optional
     prefix: Option<OsString>,
 
@@ -26,7 +26,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let root = Children::of_directory(client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
         let name = |name: &[u8]| if name.is_empty() { ".".to_owned() } else { output.decode().for_keys().display(name) };
         if !output.has_layout() {

@@ -19,7 +19,7 @@ use std::ffi::OsString;
 
 /// Manage users
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     /// Add a user
     #[command(override_usage = "quorate user add <user name or user:password> [options]")]
     Add {
@@ -89,7 +89,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Add { args, interactive, new_user_password, no_password } => {
                 add(context, &args, interactive, new_user_password, no_password).await

@@ -10,7 +10,7 @@ const API_VERSION: &str = "3.7";
 /// Print the version
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate version")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
@@ -19,7 +19,7 @@ pub struct Args {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn print(context: &Context) -> Result<(), CliError> {
+pub(crate) fn print(context: &Context) -> Result<(), CliError> {
     match context.personality {
         Personality::Etcdctl => print_etcd_program("etcdctl"),
         _ => {
@@ -36,6 +36,6 @@ pub fn print(context: &Context) -> Result<(), CliError> {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn print_etcd_program(name: &str) -> Result<(), CliError> {
+pub(crate) fn print_etcd_program(name: &str) -> Result<(), CliError> {
     output::line(&format!("{name} version: {ETCD_VERSION}\nAPI version: {API_VERSION}"))
 }

@@ -18,7 +18,7 @@ use std::{ffi::OsString, time::Duration};
 ///
 /// Every version is checked, even one that lasts only a moment. Nothing is printed unless --output is given.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Key to wait for
     #[arg(value_name = "KEY")]
     name: OsString,
@@ -33,7 +33,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let key = key::bytes(self.name);
         let (first, revision) = read(client, &key).await?;
         let limit = self.timeout.unwrap_or(Duration::MAX);

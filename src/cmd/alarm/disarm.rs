@@ -7,13 +7,13 @@ use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::Al
 /// Disarm all alarms
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate alarm disarm")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !self.unused.args.is_empty() {
             return Err(CliError::bad_args("alarm disarm command accepts no arguments"));
         }

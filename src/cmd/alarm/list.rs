@@ -13,13 +13,13 @@ use tokio::time::Instant;
 /// List all alarms
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate alarm list")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !self.unused.args.is_empty() {
             return Err(CliError::bad_args("alarm list command accepts no arguments"));
         }
@@ -32,7 +32,7 @@ impl Args {
 ///
 /// # Errors
 /// [`RpcError`].
-pub async fn alarms(client: &Client, deadline: Instant) -> Result<AlarmResponse, RpcError> {
+pub(crate) async fn alarms(client: &Client, deadline: Instant) -> Result<AlarmResponse, RpcError> {
     let request = AlarmRequest { action: AlarmAction::Get.into(), member_id: 0, alarm: AlarmType::None.into() };
     client
         .call_until(Some(deadline), Retry::Idempotent, request, async |connection, request| {

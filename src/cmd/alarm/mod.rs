@@ -3,19 +3,19 @@
 mod disarm;
 mod list;
 
-pub use list::alarms;
+pub(crate) use list::alarms;
 
 use super::support::{context::Context, error::CliError};
 
 /// List and disarm alarms
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     List(list::Args),
     Disarm(disarm::Args),
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::List(args) => args.run(context).await,
             Self::Disarm(args) => args.run(context).await,

@@ -9,7 +9,7 @@ use super::{failure::Failure, flags::parse_duration, method, pool::Pool, report:
 use crate::cmd::support::rpc_error::REQUIRED_COMPACTED;
 
 #[derive(clap::Args, Clone, Debug)]
-pub struct CompactArgs {
+pub(crate) struct CompactArgs {
     /// Compact the history of the whole store at this interval; 0 means never
     #[arg(long, value_parser = parse_duration, default_value = "0", value_name = "DURATION")]
     compact_interval: Duration,
@@ -20,7 +20,7 @@ pub struct CompactArgs {
 
 impl CompactArgs {
     /// Compacts until `run` ends. Failed compactions are added to the errors of its report.
-    pub async fn during(&self, pool: &Pool, run: LocalBoxFuture<'_, anyhow::Result<Report>>) -> anyhow::Result<Report> {
+    pub(crate) async fn during(&self, pool: &Pool, run: LocalBoxFuture<'_, anyhow::Result<Report>>) -> anyhow::Result<Report> {
         let mut failures = Tally::default();
         let mut report = tokio::select! {
             report = run => report?,

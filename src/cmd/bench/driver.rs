@@ -28,10 +28,10 @@ use crate::cmd::support::signals::Signals;
 
 /// A request that needs several calls, or the content of a response. It gets the number of its
 /// client.
-pub type Steps<'a> = dyn Fn(usize, Ticket) -> LocalBoxFuture<'a, Result<(), Failure>> + 'a;
+pub(crate) type Steps<'a> = dyn Fn(usize, Ticket) -> LocalBoxFuture<'a, Result<(), Failure>> + 'a;
 
 /// A kind of request with one response.
-pub trait Operation {
+pub(crate) trait Operation {
     /// The method's path, such as `/etcdserverpb.KV/Put`.
     fn path(&self) -> &'static str;
 
@@ -48,14 +48,14 @@ pub trait Operation {
 ///
 /// # Errors
 /// No timer can be created, or a server process to measure does not exist.
-pub async fn measure(name: &str, pool: &Pool, load: &Load, operation: impl Operation) -> anyhow::Result<Report> {
+pub(crate) async fn measure(name: &str, pool: &Pool, load: &Load, operation: impl Operation) -> anyhow::Result<Report> {
     let meter = Meter::start(pool, load).await?;
     let run = drive(pool, load, &RefCell::new(operation)).await?;
     Ok(Report::new(name, pool, load, &run, meter.used().await?))
 }
 
 /// Like [`measure`], for requests of several steps.
-pub async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'_>) -> anyhow::Result<Report> {
+pub(crate) async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'_>) -> anyhow::Result<Report> {
     let meter = Meter::start(pool, load).await?;
     let run = drive_steps(load.pace, load.clients, &load.progress, steps).await?;
     Ok(Report::new(name, pool, load, &run, meter.used().await?))
@@ -65,7 +65,7 @@ pub async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'
 ///
 /// # Errors
 /// No timer can be created.
-pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation + '_>) -> anyhow::Result<Run> {
+pub(crate) async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation + '_>) -> anyhow::Result<Run> {
     let path = operation.borrow().path();
     let callers = (0..load.clients).map(|n| (n, pool.caller(n, path))).collect();
     let request = async |(n, caller): &mut (usize, MethodClient), ticket: Ticket| {
@@ -78,7 +78,7 @@ pub async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation +
 }
 
 /// Like [`drive`], for requests of several steps.
-pub async fn drive_steps(pace: Pace, clients: usize, progress: &Progress, steps: &Steps<'_>) -> anyhow::Result<Run> {
+pub(crate) async fn drive_steps(pace: Pace, clients: usize, progress: &Progress, steps: &Steps<'_>) -> anyhow::Result<Run> {
     drive_clients(pace, (0..clients).collect(), progress, async |n: &mut usize, ticket: Ticket| steps(*n, ticket).await).await
 }
 

@@ -24,7 +24,7 @@ use super::{
 const WRITES_MAX: usize = 1 << 20;
 
 /// One stream with any number of watchers.
-pub struct WatchStream {
+pub(crate) struct WatchStream {
     outgoing: Outgoing,
     incoming: Incoming,
     time_limit: Duration,
@@ -35,13 +35,13 @@ pub struct WatchStream {
 
 impl WatchStream {
     /// Opens stream number `n`.
-    pub async fn open(pool: &Pool, n: usize) -> Result<Self, Failure> {
+    pub(crate) async fn open(pool: &Pool, n: usize) -> Result<Self, Failure> {
         let (outgoing, incoming) = pool.caller(n, method::WATCH).open().await?;
         Ok(Self { outgoing, incoming, time_limit: pool.timeout, watchers: 0, events: 0 })
     }
 
     /// Creates a watcher and waits for the confirmation.
-    pub async fn create(&mut self, request: WatchCreateRequest) -> Result<(), Failure> {
+    pub(crate) async fn create(&mut self, request: WatchCreateRequest) -> Result<(), Failure> {
         self.outgoing.send(frame(&WatchRequest { request_union: Some(RequestUnion::CreateRequest(request)) }))?;
         let before = self.watchers;
         while self.watchers == before {
@@ -51,7 +51,7 @@ impl WatchStream {
     }
 
     /// Waits until the stream has received `total` events since it was opened.
-    pub async fn receive_events(&mut self, total: u64) -> Result<(), Failure> {
+    pub(crate) async fn receive_events(&mut self, total: u64) -> Result<(), Failure> {
         while self.events < total {
             self.receive_in_time().await?;
         }
@@ -83,7 +83,7 @@ impl WatchStream {
 
 /// Counts events with their delays. An event that arrives before the response has no delay.
 #[derive(Default)]
-pub struct Delays {
+pub(crate) struct Delays {
     /// The time of the response, by the revision of the write.
     writes: RefCell<BTreeMap<i64, Instant>>,
     expected: Cell<u64>,
@@ -93,7 +93,7 @@ pub struct Delays {
 
 impl Delays {
     /// Notes that a write was confirmed just now, and must cause `events` events.
-    pub fn expect(&self, revision: i64, events: usize) {
+    pub(crate) fn expect(&self, revision: i64, events: usize) {
         let mut writes = self.writes.borrow_mut();
         writes.insert(revision, Instant::now());
         if writes.len() > WRITES_MAX {
@@ -104,7 +104,7 @@ impl Delays {
 
     /// Counts events during `writes`, and then until all have arrived or none has for `patience`.
     /// Returns the results of the writes and of the events.
-    pub async fn during(
+    pub(crate) async fn during(
         &self,
         streams: Vec<WatchStream>,
         patience: Duration,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The server answered with a gRPC status other than OK.
     #[error("{}: {message}", code_name(*.code))]
     Status { code: u16, message: String },
@@ -31,7 +31,7 @@ pub enum Failure {
 
 impl Failure {
     /// Returns the text that etcd's client has for this failure.
-    pub fn etcd_text(&self) -> String {
+    pub(crate) fn etcd_text(&self) -> String {
         match self {
             Self::Status { code, message } => rpc_error::text(&tonic::Status::new(i32::from(*code).into(), message)),
             Self::Timeout(_) => "context deadline exceeded".to_owned(),

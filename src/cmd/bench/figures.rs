@@ -4,14 +4,14 @@ use serde::Serialize;
 use std::fmt::Write as _;
 
 /// Rounds to `digits` decimals.
-pub fn rounded(x: f64, digits: i32) -> f64 {
+pub(crate) fn rounded(x: f64, digits: i32) -> f64 {
     let scale = 10f64.powi(digits);
     (x * scale).round() / scale
 }
 
 /// In microseconds, with one decimal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct LatencyUs {
+pub(crate) struct LatencyUs {
     pub p50: f64,
     pub p90: f64,
     pub p99: f64,
@@ -22,7 +22,7 @@ pub struct LatencyUs {
 
 /// The results for one kind of request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Figures {
+pub(crate) struct Figures {
     /// Successful and failed requests.
     pub requests: u64,
     pub errors: u64,
@@ -33,7 +33,7 @@ pub struct Figures {
 }
 
 impl Figures {
-    pub fn write(&self, title: &str, unit: &str, out: &mut String) {
+    pub(crate) fn write(&self, title: &str, unit: &str, out: &mut String) {
         writeln!(out, "\n{title}:").expect("a string takes all");
         line(out, "Total", &format!("{} {unit} in {:.4} s, {} failed", self.requests, self.seconds, self.errors));
         let unit = unit[..1].to_uppercase() + &unit[1..];
@@ -43,13 +43,13 @@ impl Figures {
 }
 
 impl LatencyUs {
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let LatencyUs { p50, p90, p99, p999, max, mean } = self;
         format!("p50 {p50:.1}, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}, mean {mean:.1}")
     }
 }
 
 /// Writes one aligned `name: text` line.
-pub fn line(out: &mut String, name: &str, text: &str) {
+pub(crate) fn line(out: &mut String, name: &str, text: &str) {
     writeln!(out, "  {:<15}{text}", format!("{name}:")).expect("a string takes all");
 }

@@ -16,7 +16,7 @@ use crate::cmd::support::{gotext::parse_nanos, terminal};
 use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 /// Number of requests if neither a total nor a duration is given.
-pub const TOTAL_DEFAULT: u64 = 10_000;
+pub(crate) const TOTAL_DEFAULT: u64 = 10_000;
 /// Limits for typing errors: more clients or connections would exhaust the machine.
 const CLIENTS_MAX: usize = 1_000_000;
 const CONNECTIONS_MAX: usize = 20_000;
@@ -29,7 +29,7 @@ const SIZE_BYTES_MAX: usize = 64 << 20;
 /// Flags of every benchmark.
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Options of all benchmarks")]
-pub struct Shared {
+pub(crate) struct Shared {
     /// The program was called as `benchmark`.
     #[arg(skip)]
     pub as_benchmark: bool,
@@ -121,7 +121,7 @@ pub struct Shared {
 
 /// How to report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum ReportFormat {
+pub(crate) enum ReportFormat {
     Text,
     Json,
     Csv,
@@ -131,7 +131,7 @@ pub enum ReportFormat {
 
 /// Sizes of keys and values.
 #[derive(clap::Args, Clone, Debug)]
-pub struct SizeArgs {
+pub(crate) struct SizeArgs {
     /// Size of each key in bytes
     #[arg(long, default_value_t = 8)]
     pub key_size: usize,
@@ -142,7 +142,7 @@ pub struct SizeArgs {
 
 /// Which keys are used.
 #[derive(clap::Args, Clone, Debug)]
-pub struct KeyArgs {
+pub(crate) struct KeyArgs {
     /// Number of distinct keys
     #[arg(long, default_value_t = 1)]
     pub key_space_size: u64,
@@ -152,7 +152,7 @@ pub struct KeyArgs {
 }
 
 /// The checked flags of one run.
-pub struct Load {
+pub(crate) struct Load {
     /// Keys and defaults are those of etcd's `benchmark`.
     pub as_benchmark: bool,
     pub target_leader: bool,
@@ -176,7 +176,7 @@ impl Shared {
     ///
     /// # Errors
     /// A number is out of range. The message names the flag.
-    pub fn load(&self, server_pids: &[u32], total_default: u64) -> anyhow::Result<Load> {
+    pub(crate) fn load(&self, server_pids: &[u32], total_default: u64) -> anyhow::Result<Load> {
         check("--connections", self.connections, CONNECTIONS_MAX)?;
         check("--clients", self.clients, CLIENTS_MAX)?;
         check_rate("--rate", self.rate)?;
@@ -207,7 +207,7 @@ impl Shared {
     }
 
     /// Returns the format of the results.
-    pub fn output(&self) -> ReportFormat {
+    pub(crate) fn output(&self) -> ReportFormat {
         self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise {
             ReportFormat::Benchmark
         } else {
@@ -216,7 +216,7 @@ impl Shared {
     }
 
     /// Returns the endpoints to compare with.
-    pub fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
+    pub(crate) fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
         self.vs.iter().flat_map(|list| list.split(',')).map(|endpoint| endpoint.parse::<Endpoint>().context("--vs")).collect()
     }
 
@@ -238,13 +238,13 @@ impl Shared {
 
 impl Load {
     /// Returns `keys` keys of `key_bytes` each.
-    pub fn key_space(&self, keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+    pub(crate) fn key_space(&self, keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
         if self.as_benchmark { KeySpace::binary(keys, key_bytes) } else { KeySpace::new(keys, key_bytes) }
     }
 }
 
 /// Asks for the password if there is a user without one.
-pub fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()> {
+pub(crate) fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()> {
     if !user.is_empty() && !user.contains(':') && password.is_empty() {
         *password = terminal::ask_password("Password: ").context("failed to ask for the password")?;
     }
@@ -253,7 +253,7 @@ pub fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()
 
 /// # Errors
 /// A rate that is neither 0 nor in the valid range.
-pub fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
+pub(crate) fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
     if rate != 0.0 && !(1e-3..=1e9).contains(&rate) {
         bail!("{flag} {rate} must be 0 or lie between 0.001 and 1000000000");
     }
@@ -262,7 +262,7 @@ pub fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
 
 /// # Errors
 /// A number that is not in `[1, max]`.
-pub fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> {
+pub(crate) fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> {
     if count == 0 || count > max {
         bail!("{flag} {count} must lie between 1 and {max}");
     }
@@ -271,7 +271,7 @@ pub fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> {
 
 /// # Errors
 /// A size above the limit.
-pub fn check_sizes(key_size: usize, val_size: usize) -> anyhow::Result<()> {
+pub(crate) fn check_sizes(key_size: usize, val_size: usize) -> anyhow::Result<()> {
     if key_size > SIZE_BYTES_MAX || val_size > SIZE_BYTES_MAX {
         bail!("--key-size and --val-size must not be above {SIZE_BYTES_MAX}");
     }
@@ -283,18 +283,18 @@ impl KeyArgs {
     ///
     /// # Errors
     /// It is empty or does not fit the key size.
-    pub fn space(&self, load: &Load, key_bytes: usize) -> anyhow::Result<KeySpace> {
+    pub(crate) fn space(&self, load: &Load, key_bytes: usize) -> anyhow::Result<KeySpace> {
         load.key_space(self.key_space_size, key_bytes)
     }
 
     /// The order in which keys are used.
-    pub fn order(&self, seed: u64) -> Order {
+    pub(crate) fn order(&self, seed: u64) -> Order {
         if self.sequential_keys { Order::Sequential } else { Order::random(seed) }
     }
 }
 
 /// Parses `1h2m3.5s`, `250ms`, `10us`, or a plain number of seconds.
-pub fn parse_duration(text: &str) -> anyhow::Result<Duration> {
+pub(crate) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
     let duration = match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
         Err(_) => parse_nanos(text).ok().and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos),
@@ -307,7 +307,7 @@ pub fn parse_duration(text: &str) -> anyhow::Result<Duration> {
 }
 
 /// Returns the login for the flags `--user` and `--password`, if there is a user.
-pub fn login_request(user: &str, password: &str) -> Option<AuthenticateRequest> {
+pub(crate) fn login_request(user: &str, password: &str) -> Option<AuthenticateRequest> {
     let (name, password) = user.split_once(':').filter(|_| password.is_empty()).unwrap_or((user, password));
     (!name.is_empty()).then(|| AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 /// The result of `--check-hashkv`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]
-pub struct HashCheck {
+pub(crate) struct HashCheck {
     hash: u32,
     pub endpoint: String,
     pub seconds: f64,
@@ -16,7 +16,7 @@ pub struct HashCheck {
 }
 
 impl HashCheck {
-    pub async fn measure(pool: &Pool) -> anyhow::Result<HashCheck> {
+    pub(crate) async fn measure(pool: &Pool) -> anyhow::Result<HashCheck> {
         let endpoint = pool.endpoints()[0].to_string();
         let started = Instant::now();
         let hashed: HashKvResponse =
@@ -26,7 +26,7 @@ impl HashCheck {
         Ok(HashCheck { hash: hashed.hash, endpoint, seconds, db_bytes: status.db_size as u64 })
     }
 
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let HashCheck { hash, endpoint, .. } = self;
         let (took, size) = (format_duration(Duration::from_secs_f64(self.seconds)), human_bytes(self.db_bytes));
         format!(

@@ -19,7 +19,7 @@ use super::wire::frame;
 
 /// All keys of one size with numbers in `[0, keys)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KeySpace {
+pub(crate) struct KeySpace {
     keys: u64,
     key_bytes: usize,
     is_binary: bool,
@@ -28,12 +28,12 @@ pub struct KeySpace {
 impl KeySpace {
     /// # Errors
     /// No keys, or more keys than numbers with `key_bytes` digits.
-    pub fn new(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+    pub(crate) fn new(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
         KeySpace { keys, key_bytes, is_binary: false }.checked()
     }
 
     /// Returns the keys of etcd's tools: the number as a signed varint, followed by zero bytes.
-    pub fn binary(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
+    pub(crate) fn binary(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
         KeySpace { keys, key_bytes, is_binary: true }.checked()
     }
 
@@ -52,12 +52,12 @@ impl KeySpace {
     }
 
     /// How many keys there are.
-    pub fn keys(self) -> u64 {
+    pub(crate) fn keys(self) -> u64 {
         self.keys
     }
 
     /// Writes key number `number` over `out`, which must be `key_bytes` long.
-    pub fn write(self, mut number: u64, mut out: &mut [u8]) {
+    pub(crate) fn write(self, mut number: u64, mut out: &mut [u8]) {
         assert!(number < self.keys && out.len() == self.key_bytes);
         if self.is_binary {
             out.fill(0);
@@ -71,7 +71,7 @@ impl KeySpace {
     }
 
     /// Key number `number`.
-    pub fn key(self, number: u64) -> Bytes {
+    pub(crate) fn key(self, number: u64) -> Bytes {
         let mut key = BytesMut::zeroed(self.key_bytes);
         self.write(number, &mut key);
         key.freeze()
@@ -80,7 +80,7 @@ impl KeySpace {
 
 /// The order in which the keys of a key space are used.
 #[derive(Debug)]
-pub enum Order {
+pub(crate) enum Order {
     /// 0, 1, 2 …, then again from 0.
     Sequential,
     /// Independent random numbers: some keys occur twice, others never.
@@ -91,12 +91,12 @@ pub enum Order {
 
 impl Order {
     /// Independent random numbers from a seed.
-    pub fn random(seed: u64) -> Order {
+    pub(crate) fn random(seed: u64) -> Order {
         Order::Random(Box::new(SmallRng::seed_from_u64(seed)))
     }
 
     /// The key number of step `step`.
-    pub fn number(&mut self, step: u64, space: KeySpace) -> u64 {
+    pub(crate) fn number(&mut self, step: u64, space: KeySpace) -> u64 {
         match self {
             Order::Sequential => step % space.keys,
             Order::Random(rng) => rng.random_range(0..space.keys),
@@ -133,17 +133,17 @@ fn mix(x: u64) -> u64 {
 }
 
 /// Returns random number `step` of the series that belongs to `seed`.
-pub fn draw(seed: u64, step: u64) -> u64 {
+pub(crate) fn draw(seed: u64, step: u64) -> u64 {
     mix(mix(seed).wrapping_add(step.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15)))
 }
 
 /// Like [`draw`], in `[0, 1)`.
-pub fn fraction(seed: u64, step: u64) -> f64 {
+pub(crate) fn fraction(seed: u64, step: u64) -> f64 {
     (draw(seed, step) >> 11) as f64 / (1u64 << 53) as f64
 }
 
 /// An incompressible value, determined by the seed.
-pub fn random_value(value_bytes: usize, seed: u64) -> Bytes {
+pub(crate) fn random_value(value_bytes: usize, seed: u64) -> Bytes {
     let mut value = vec![0; value_bytes];
     SmallRng::seed_from_u64(mix(seed ^ 0x0076_616c)).fill(&mut value[..]);
     value.into()
@@ -151,7 +151,7 @@ pub fn random_value(value_bytes: usize, seed: u64) -> Bytes {
 
 /// An encoded message with slots that differ in each request.
 #[derive(Debug)]
-pub struct Template {
+pub(crate) struct Template {
     framed: Bytes,
     slots: Vec<usize>,
     slot_bytes: usize,
@@ -160,7 +160,7 @@ pub struct Template {
 impl Template {
     /// Encodes two messages that differ only in their slots, to find the positions of the slots.
     /// `make` puts its argument, a filler of `slot_bytes`, into each slot.
-    pub fn new<M: Message>(slot_bytes: usize, make: impl Fn(Bytes) -> M) -> Template {
+    pub(crate) fn new<M: Message>(slot_bytes: usize, make: impl Fn(Bytes) -> M) -> Template {
         let framed = frame(&make(vec![0x00; slot_bytes].into()));
         let other = frame(&make(vec![0xff; slot_bytes].into()));
         assert_eq!(framed.len(), other.len(), "fillers of one length give messages of one length");
@@ -178,27 +178,27 @@ impl Template {
     }
 
     /// A message without slots.
-    pub fn fixed(message: &impl Message) -> Template {
+    pub(crate) fn fixed(message: &impl Message) -> Template {
         Template { framed: frame(message), slots: Vec::new(), slot_bytes: 0 }
     }
 
     /// The message with its fillers.
-    pub fn whole(&self) -> Bytes {
+    pub(crate) fn whole(&self) -> Bytes {
         self.framed.clone()
     }
 
     /// A copy of the message, with its slots written by `fill` in order.
-    pub fn fill(&self, fill: impl FnMut(&mut [u8])) -> Bytes {
+    pub(crate) fn fill(&self, fill: impl FnMut(&mut [u8])) -> Bytes {
         self.copy(fill).freeze()
     }
 
     /// Position of the first slot in the framed message.
-    pub fn first_slot(&self) -> usize {
+    pub(crate) fn first_slot(&self) -> usize {
         self.slots[0]
     }
 
     /// Like [`Template::fill`], for a message in which other bytes change too.
-    pub fn copy(&self, mut fill: impl FnMut(&mut [u8])) -> BytesMut {
+    pub(crate) fn copy(&self, mut fill: impl FnMut(&mut [u8])) -> BytesMut {
         let mut framed = BytesMut::from(&self.framed[..]);
         for &slot in &self.slots {
             fill(&mut framed[slot..slot + self.slot_bytes]);

@@ -24,7 +24,7 @@ const GRANTS_AT_ONCE: usize = 100;
 
 /// Keep a lease of each client alive, or grant leases
 #[derive(clap::Args, Clone, Debug)]
-pub struct LeaseArgs {
+pub(crate) struct LeaseArgs {
     /// Grant a new lease in each request instead
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
     grant: bool,
@@ -43,7 +43,7 @@ struct KeepAlives {
 }
 
 impl LeaseArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         let request = frame(&LeaseGrantRequest { ttl: self.ttl, id: 0 });
         if self.grant {
             return Ok(Report { variant: Some("grant"), ..measure("lease", pool, load, Grants { request }).await? });

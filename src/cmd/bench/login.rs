@@ -19,13 +19,13 @@ use super::{
 
 /// Log in repeatedly as --user
 #[derive(clap::Args, Clone, Debug)]
-pub struct LoginArgs {}
+pub(crate) struct LoginArgs {}
 
 struct Logins {
     request: Bytes,
 }
 
-pub async fn run(pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+pub(crate) async fn run(pool: &Pool, load: &Load) -> anyhow::Result<Report> {
     let request = frame(load.user.as_ref().context("login needs a user: give --user NAME:PASSWORD")?);
     for connection in 0..load.connections {
         let mut caller = pool.caller(connection, AUTHENTICATE);

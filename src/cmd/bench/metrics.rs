@@ -8,7 +8,7 @@ use crate::cmd::support::client::fetch_page;
 use quorate_core::security::tls::{ClientTls, connect::Connector};
 
 /// Returns what the server at `url` has used since its start.
-pub async fn read(url: &str, tls: Option<&Arc<ClientTls>>, time_limit: Duration) -> anyhow::Result<ServerUsage> {
+pub(crate) async fn read(url: &str, tls: Option<&Arc<ClientTls>>, time_limit: Duration) -> anyhow::Result<ServerUsage> {
     let context = || format!("cannot read {url}/metrics");
     let page = fetch_page(&Connector::new(url, tls)?, "/metrics", time_limit).await.with_context(context)?.into_body();
     let value = |name: &str| {
@@ -21,7 +21,7 @@ pub async fn read(url: &str, tls: Option<&Arc<ClientTls>>, time_limit: Duration)
 
 /// Processor time and resident memory of one or more server processes together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ServerUsage {
+pub(crate) struct ServerUsage {
     pub cpu: Duration,
     pub memory_bytes: u64,
 }

@@ -20,32 +20,32 @@
 #![expect(clippy::disallowed_methods, reason = "a load generator measures time")]
 
 mod compactor;
-pub mod driver;
+pub(crate) mod driver;
 mod events;
-pub mod failure;
+pub(crate) mod failure;
 mod figures;
-pub mod flags;
+pub(crate) mod flags;
 mod formats;
 mod hash_check;
-pub mod keys;
+pub(crate) mod keys;
 mod kubernetes;
 mod lease;
 mod login;
 mod method;
-pub mod metrics;
+pub(crate) mod metrics;
 mod mutex;
 mod mvcc;
 mod operation;
-pub mod pace;
+pub(crate) mod pace;
 mod pool;
-pub mod progress;
+pub(crate) mod progress;
 mod put;
 mod range;
 mod report;
-pub mod requests;
+pub(crate) mod requests;
 mod stm;
 mod suite;
-pub mod tally;
+pub(crate) mod tally;
 mod timeline;
 mod token;
 mod txn;
@@ -55,7 +55,7 @@ mod versus;
 mod watch;
 mod watch_get;
 mod watch_latency;
-pub mod wire;
+pub(crate) mod wire;
 
 #[cfg(test)]
 mod tests;
@@ -80,7 +80,7 @@ use report::Report;
 /// the scheduled time of a request, so that it includes pauses of the server.
 #[derive(Parser, Clone, Debug)]
 #[command(name = "bench", subcommand_required = true, arg_required_else_help = true)]
-pub struct Cli {
+pub(crate) struct Cli {
     #[command(flatten)]
     pub shared: Shared,
     #[command(subcommand)]
@@ -113,7 +113,7 @@ impl Cli {
     ///
     /// # Errors
     /// The flags are wrong, a connection fails or is lost, or every request has failed: exit code 1.
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         execute(self).map_err(|error| CliError::caused(Kind::General, error))
     }
 }

@@ -21,7 +21,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
 /// Limit of concurrent grants and revocations.
 const LEASES_AT_ONCE: usize = 100;
 
-pub struct Mutex<'a> {
+pub(crate) struct Mutex<'a> {
     pool: &'a Pool,
     /// One for each client.
     leases: Vec<i64>,
@@ -30,7 +30,7 @@ pub struct Mutex<'a> {
 
 impl<'a> Mutex<'a> {
     /// Grants the leases. With `uses_service`, the server waits for the lock instead of the client.
-    pub async fn new(pool: &'a Pool, clients: usize, uses_service: bool) -> Result<Self, Failure> {
+    pub(crate) async fn new(pool: &'a Pool, clients: usize, uses_service: bool) -> Result<Self, Failure> {
         let request = LeaseGrantRequest { ttl: TTL_SECONDS, id: 0 };
         let grants = stream::iter(0..clients).map(|client| pool.call::<LeaseGrantResponse>(client, method::GRANT, &request));
         let leases = grants.buffered(LEASES_AT_ONCE).map_ok(|lease| lease.id).try_collect().await?;
@@ -38,7 +38,7 @@ impl<'a> Mutex<'a> {
     }
 
     /// Renews the leases until that fails.
-    pub async fn keep_alive(&self) -> Failure {
+    pub(crate) async fn keep_alive(&self) -> Failure {
         loop {
             tokio::time::sleep(RENEWAL_INTERVAL).await;
             for &id in &self.leases {
@@ -50,13 +50,13 @@ impl<'a> Mutex<'a> {
     }
 
     /// Revokes the leases.
-    pub async fn close(&self) -> Result<(), Failure> {
+    pub(crate) async fn close(&self) -> Result<(), Failure> {
         let revoke = |id| async move { self.pool.send(0, method::REVOKE, &LeaseRevokeRequest { id }).await };
         stream::iter(self.leases.iter().copied()).map(revoke).buffered(LEASES_AT_ONCE).try_collect().await
     }
 
     /// Runs `work` while `client` holds the lock.
-    pub async fn around(&self, client: usize, work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    pub(crate) async fn around(&self, client: usize, work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
         let key = Bytes::from(format!("{NAME}/{:x}", self.leases[client]));
         let outcome = match tokio::time::timeout(self.pool.timeout, self.lock(client, key.clone())).await {
             Ok(Ok(())) => work.await,

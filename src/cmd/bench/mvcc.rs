@@ -18,14 +18,14 @@ use crate::cmd::support::signals::Signals;
 use quorate_core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.
-pub const PUTS_DEFAULT: u64 = 100;
+pub(crate) const PUTS_DEFAULT: u64 = 100;
 /// Limit for typing errors.
 const TXN_OPS_MAX: usize = 100_000;
 
 /// Measure the storage engine without a server, in a temporary directory below the current one
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench mvcc put --total 100000 --batch-limit 1000")]
-pub struct MvccArgs {
+pub(crate) struct MvccArgs {
     /// Commit to disk after this many milliseconds
     #[arg(long, global = true, default_value_t = 100)]
     batch_interval: u64,
@@ -66,7 +66,7 @@ struct MvccPutArgs {
 }
 
 impl MvccArgs {
-    pub async fn run(&self, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, load: &Load) -> anyhow::Result<Report> {
         let Verb::Put(put) = &self.verb;
         ensure!(
             put.cpuprofile.is_none() && put.memprofile.is_none(),

@@ -13,7 +13,7 @@ use anyhow::bail;
 use futures_util::future::LocalBoxFuture;
 
 #[derive(clap::Subcommand, Clone, Debug)]
-pub enum OperationArgs {
+pub(crate) enum OperationArgs {
     Put(put::PutArgs),
     Load(put::LoadArgs),
     Range(range::RangeArgs),
@@ -34,7 +34,7 @@ pub enum OperationArgs {
 
 /// A command line that measures one operation. The suite defines its loads in this form.
 #[derive(clap::Parser)]
-pub struct Benchmark {
+pub(crate) struct Benchmark {
     #[command(flatten)]
     pub shared: Shared,
     #[command(subcommand)]
@@ -43,7 +43,7 @@ pub struct Benchmark {
 
 impl OperationArgs {
     /// Number of requests if the flags set no end.
-    pub fn total_default(&self) -> u64 {
+    pub(crate) fn total_default(&self) -> u64 {
         match self {
             OperationArgs::Watch(_) | OperationArgs::WatchLatency(_) => watch::PUTS_DEFAULT,
             OperationArgs::Mvcc(_) => mvcc::PUTS_DEFAULT,
@@ -52,7 +52,7 @@ impl OperationArgs {
     }
 
     /// Connects and runs the operation once. `title` is shown with the progress bar.
-    pub async fn round(&self, endpoints: &[wire::Endpoint], mut load: Load, title: &str) -> anyhow::Result<Report> {
+    pub(crate) async fn round(&self, endpoints: &[wire::Endpoint], mut load: Load, title: &str) -> anyhow::Result<Report> {
         match self {
             OperationArgs::Watch(args) => args.adjust(&mut load)?,
             OperationArgs::WatchLatency(args) => args.adjust(&mut load)?,

@@ -31,7 +31,7 @@ const WAKE_APART_MIN: Duration = Duration::from_micros(50);
 
 /// The amount of work and its rate.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Pace {
+pub(crate) struct Pace {
     /// Number of requests. Without it, there must be a duration.
     pub total: Option<u64>,
     /// The time during which requests are sent.
@@ -43,7 +43,7 @@ pub struct Pace {
 
 /// How requests are spread over time, if there is a rate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub enum Arrivals {
+pub(crate) enum Arrivals {
     /// Open loop with equal intervals
     #[default]
     Even,
@@ -55,14 +55,14 @@ pub enum Arrivals {
 
 impl Pace {
     /// Returns whether requests become due whatever the server does.
-    pub fn is_open_loop(&self) -> bool {
+    pub(crate) fn is_open_loop(&self) -> bool {
         self.rate.is_some() && self.arrivals != Arrivals::Limited
     }
 }
 
 /// Permission to send one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ticket {
+pub(crate) struct Ticket {
     /// Number of the request in this run, from 0.
     pub step: u64,
     /// When the request is due. Its latency counts from here.
@@ -70,7 +70,7 @@ pub struct Ticket {
 }
 
 /// Issues the tickets of one run.
-pub struct Schedule {
+pub(crate) struct Schedule {
     pace: Pace,
     start: Instant,
     next: Cell<u64>,
@@ -87,7 +87,7 @@ impl Schedule {
     ///
     /// # Errors
     /// No timer can be created.
-    pub fn start(pace: Pace) -> io::Result<Schedule> {
+    pub(crate) fn start(pace: Pace) -> io::Result<Schedule> {
         assert!(pace.total.is_some() || pace.duration.is_some(), "the flags give a run an end");
         Ok(Schedule {
             pace,
@@ -101,12 +101,12 @@ impl Schedule {
     }
 
     /// The time at which the first request was due.
-    pub fn started(&self) -> Instant {
+    pub(crate) fn started(&self) -> Instant {
         self.start
     }
 
     /// Stops the run: no more tickets are issued.
-    pub fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.stopped.set(true);
         for (_, waker) in self.sleepers.borrow_mut().drain(..) {
             waker.wake();
@@ -114,13 +114,13 @@ impl Schedule {
     }
 
     /// Whether the run was stopped early.
-    pub fn stopped(&self) -> bool {
+    pub(crate) fn stopped(&self) -> bool {
         self.stopped.get()
     }
 
     /// Waits until the next request is due. `None` if all tickets are issued, the duration has
     /// passed or the run was stopped.
-    pub async fn ticket(&self) -> Option<Ticket> {
+    pub(crate) async fn ticket(&self) -> Option<Ticket> {
         let mut ticket = self.take(Instant::now())?;
         if self.pace.rate.is_some() && ticket.intended > Instant::now() {
             self.sleep_until(ticket.intended).await;
@@ -155,7 +155,7 @@ impl Schedule {
     }
 
     /// Requests that were due within the duration but never sent, because all clients were busy.
-    pub fn unsent(&self) -> u64 {
+    pub(crate) fn unsent(&self) -> u64 {
         let (Some(rate), Some(duration), false) = (self.pace.rate, self.pace.duration, self.stopped.get()) else {
             return 0;
         };
@@ -191,7 +191,7 @@ impl Schedule {
     ///
     /// # Errors
     /// The timer cannot be read.
-    pub async fn wake_sleepers(&self) -> io::Result<std::convert::Infallible> {
+    pub(crate) async fn wake_sleepers(&self) -> io::Result<std::convert::Infallible> {
         loop {
             self.timer.fired().await?;
             let now = Instant::now();

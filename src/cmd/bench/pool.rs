@@ -14,7 +14,7 @@ use super::{
     wire::{Endpoint, Http2Connection, MethodClient, frame},
 };
 
-pub struct Pool {
+pub(crate) struct Pool {
     links: Vec<Http2Connection>,
     token: Option<Rc<AuthToken>>,
     /// Time limit of each call.
@@ -26,7 +26,7 @@ impl Pool {
     ///
     /// # Errors
     /// The first failed connection, or a refused login.
-    pub async fn connect(endpoints: &[Endpoint], load: &Load) -> anyhow::Result<Pool> {
+    pub(crate) async fn connect(endpoints: &[Endpoint], load: &Load) -> anyhow::Result<Pool> {
         let mut endpoints = endpoints.to_vec();
         if load.all_members {
             endpoints = Pool::open(&endpoints, 1, load).await?.voters().await.context("cannot read the member list")?;
@@ -38,7 +38,7 @@ impl Pool {
     }
 
     /// Returns the endpoints in use, without duplicates.
-    pub fn endpoints(&self) -> Vec<&Endpoint> {
+    pub(crate) fn endpoints(&self) -> Vec<&Endpoint> {
         let mut endpoints = Vec::new();
         for link in &self.links {
             if !endpoints.contains(&link.endpoint()) {
@@ -49,22 +49,22 @@ impl Pool {
     }
 
     /// Returns a caller for client or stream number `n`.
-    pub fn caller(&self, n: usize, path: &str) -> MethodClient {
+    pub(crate) fn caller(&self, n: usize, path: &str) -> MethodClient {
         self.links[n % self.links.len()].caller(path, self.timeout, self.token.clone())
     }
 
     /// Makes a single call for client number `n`, and decodes the response.
-    pub async fn call<A: Message + Default>(&self, n: usize, path: &str, request: &impl Message) -> Result<A, Failure> {
+    pub(crate) async fn call<A: Message + Default>(&self, n: usize, path: &str, request: &impl Message) -> Result<A, Failure> {
         self.caller(n, path).call_for(frame(request)).await
     }
 
     /// Like [`Pool::call`], but ignores the content of the response.
-    pub async fn send(&self, n: usize, path: &str, request: &impl Message) -> Result<(), Failure> {
+    pub(crate) async fn send(&self, n: usize, path: &str, request: &impl Message) -> Result<(), Failure> {
         self.caller(n, path).call(frame(request)).await
     }
 
     /// Like [`Pool::connect`], with exactly these endpoints and this number of connections.
-    pub async fn open(endpoints: &[Endpoint], connections: usize, load: &Load) -> anyhow::Result<Pool> {
+    pub(crate) async fn open(endpoints: &[Endpoint], connections: usize, load: &Load) -> anyhow::Result<Pool> {
         ensure!(!endpoints.is_empty(), "there is no endpoint to connect to");
         let mut links = Vec::with_capacity(connections);
         for endpoint in endpoints.iter().cycle().take(connections) {

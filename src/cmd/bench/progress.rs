@@ -16,13 +16,13 @@ const REDRAW: Duration = Duration::from_millis(200);
 
 /// Displays the progress of a run.
 #[derive(Default)]
-pub struct Progress {
+pub(crate) struct Progress {
     bar: Option<ProgressBar>,
 }
 
 impl Progress {
     /// A progress bar with a title on a terminal, and nothing otherwise.
-    pub fn on_terminal(title: &str, pace: &Pace) -> Progress {
+    pub(crate) fn on_terminal(title: &str, pace: &Pace) -> Progress {
         if !stderr().is_terminal() {
             return Progress::default();
         }
@@ -37,7 +37,7 @@ impl Progress {
     }
 
     /// Updates the bar with the number of responses for as long as it is polled.
-    pub async fn follow(&self, tally: &RefCell<Tally>) -> Infallible {
+    pub(crate) async fn follow(&self, tally: &RefCell<Tally>) -> Infallible {
         let Some(bar) = &self.bar else { return std::future::pending().await };
         loop {
             tokio::time::sleep(REDRAW).await;

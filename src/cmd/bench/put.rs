@@ -17,7 +17,7 @@ use super::{
 
 /// Put one key in each request
 #[derive(clap::Args, Clone, Debug)]
-pub struct PutArgs {
+pub(crate) struct PutArgs {
     #[command(flatten)]
     keys: KeyArgs,
     #[command(flatten)]
@@ -31,20 +31,20 @@ pub struct PutArgs {
 
 /// Fill the store: put each of --total different keys once, in random order
 #[derive(clap::Args, Clone, Debug)]
-pub struct LoadArgs {
+pub(crate) struct LoadArgs {
     #[command(flatten)]
     sizes: SizeArgs,
 }
 
 /// Puts the keys of a key space in some order.
-pub struct Puts {
+pub(crate) struct Puts {
     space: KeySpace,
     order: Order,
     template: Template,
 }
 
 impl PutArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
         let space = self.keys.space(load, self.sizes.key_size)?;
         let puts = Puts::new(space, self.keys.order(load.seed), &self.sizes, load.seed);
@@ -57,7 +57,7 @@ impl PutArgs {
 }
 
 impl LoadArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         let Some(total) = load.pace.total else {
             anyhow::bail!("load puts a number of keys: give --total, not --duration alone");
         };

@@ -19,7 +19,7 @@ use crate::cmd::support::key::open_range;
 
 /// Get one range in each request, or without KEY one key of the key space
 #[derive(clap::Args, Clone, Debug)]
-pub struct RangeArgs {
+pub(crate) struct RangeArgs {
     /// First key of the range; without it, each request gets a key of the key space
     key: Option<String>,
     /// End of the range (exclusive); without it, only KEY is read
@@ -54,7 +54,7 @@ pub struct RangeArgs {
 
 /// Whether a read must see every write that was acknowledged before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Consistency {
+pub(crate) enum Consistency {
     /// Linearizable: a read sees all acknowledged writes
     L,
     /// Serializable: the member answers from its local data, which may be stale
@@ -62,7 +62,7 @@ pub enum Consistency {
 }
 
 impl Consistency {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::L => "linearizable",
             Self::S => "serializable",
@@ -78,7 +78,7 @@ struct Ranges {
 }
 
 impl RangeArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, 0)?;
         ensure!(!self.paginate || self.limit <= 0, "--paginate and --limit are mutually exclusive");
         ensure!(!(self.keys_only && self.count_only), "`--keys-only` and `--count-only` cannot be set at the same time");

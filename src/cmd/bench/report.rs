@@ -15,7 +15,7 @@ use super::{
 
 /// The results of one phase of a run, or of one kind of request in a mix.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Part {
+pub(crate) struct Part {
     pub name: &'static str,
     #[serde(flatten)]
     pub figures: Figures,
@@ -24,14 +24,14 @@ pub struct Part {
 }
 
 impl Part {
-    pub fn new(name: &'static str, tally: &Tally, elapsed: Duration) -> Part {
+    pub(crate) fn new(name: &'static str, tally: &Tally, elapsed: Duration) -> Part {
         Part { name, figures: tally.figures(elapsed), detail: tally.detail(elapsed) }
     }
 }
 
 /// The report of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Report {
+pub(crate) struct Report {
     pub operation: String,
     /// The variant of the operation, if it has several.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -80,7 +80,7 @@ pub struct Report {
 
 impl Report {
     /// Creates the report of the operation `name`.
-    pub fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: ResourceUse) -> Report {
+    pub(crate) fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: ResourceUse) -> Report {
         let mut report = Report {
             operation: name.to_owned(),
             endpoints: pool.endpoints().iter().map(ToString::to_string).collect(),
@@ -100,7 +100,7 @@ impl Report {
     }
 
     /// Creates a report of watch events. The puts that caused them are its part.
-    pub fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: ResourceUse) -> Report {
+    pub(crate) fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: ResourceUse) -> Report {
         let run = Run { tally: events.tally, elapsed: events.elapsed, ..puts };
         let mut report = Report { counts_events: true, ..Report::new(name, pool, load, &run, used) };
         report.parts.push(Part::new("Puts", &puts.tally, puts.elapsed));
@@ -109,7 +109,7 @@ impl Report {
     }
 
     /// Sets the processor time per request, and the memory.
-    pub fn set_usage(&mut self, used: ResourceUse) {
+    pub(crate) fn set_usage(&mut self, used: ResourceUse) {
         let requests = self.figures.requests.max(1) as f64;
         let per_request = |time: Duration| rounded(time.as_secs_f64() * 1e6 / requests, 2);
         self.generator_cpu_us_per_request = per_request(used.generator);
@@ -119,7 +119,7 @@ impl Report {
     }
 
     /// Adds the errors of `tally`, and the first lost connection.
-    pub fn add_errors(&mut self, tally: &Tally) {
+    pub(crate) fn add_errors(&mut self, tally: &Tally) {
         for (text, count) in tally.errors() {
             *self.error_distribution.entry(text.clone()).or_default() += count;
         }
@@ -129,12 +129,12 @@ impl Report {
     }
 
     /// Whether no request succeeded.
-    pub fn all_failed(&self) -> bool {
+    pub(crate) fn all_failed(&self) -> bool {
         self.figures.errors >= self.figures.requests
     }
 
     /// The operation and its variant.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         match self.variant {
             Some(variant) => format!("{} ({variant})", self.operation),
             None => self.operation.clone(),
@@ -142,7 +142,7 @@ impl Report {
     }
 
     /// Describes when requests were sent.
-    pub fn pace(&self) -> String {
+    pub(crate) fn pace(&self) -> String {
         match self.rate {
             Some(rate) if self.unsent.is_none() => format!("closed loop up to {rate} requests/s"),
             Some(rate) => format!("open loop at {rate} requests/s"),
@@ -151,7 +151,7 @@ impl Report {
     }
 
     /// The report as text.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let pace = self.pace();
         let mut out = format!(
             "{} on {}: clients {}, connections {}, {pace}\n",

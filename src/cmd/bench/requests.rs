@@ -12,51 +12,51 @@ use super::{failure::Failure, method, pool::Pool};
 use crate::cmd::support::key::open_range;
 
 /// Keys in a page when Kubernetes fills its watch cache.
-pub const CACHE_PAGE_KEYS: i64 = 10_000;
+pub(crate) const CACHE_PAGE_KEYS: i64 = 10_000;
 
-pub fn one_key(key: Bytes) -> RangeRequest {
+pub(crate) fn one_key(key: Bytes) -> RangeRequest {
     RangeRequest { key, ..RangeRequest::default() }
 }
 
-pub fn with_prefix(prefix: &str) -> RangeRequest {
+pub(crate) fn with_prefix(prefix: &str) -> RangeRequest {
     let (key, range_end) = open_range(prefix.to_owned().into(), true, false);
     RangeRequest { key, range_end, ..RangeRequest::default() }
 }
 
 /// Returns the request that deletes the keys of `range`.
-pub fn deletion(range: RangeRequest) -> DeleteRangeRequest {
+pub(crate) fn deletion(range: RangeRequest) -> DeleteRangeRequest {
     DeleteRangeRequest { key: range.key, range_end: range.range_end, prev_kv: false }
 }
 
-pub fn put(key: Bytes, value: Bytes, lease: i64) -> RequestOp {
+pub(crate) fn put(key: Bytes, value: Bytes, lease: i64) -> RequestOp {
     RequestOp { request: Some(Request::RequestPut(PutRequest { key, value, lease, ..PutRequest::default() })) }
 }
 
-pub fn get(range: RangeRequest) -> RequestOp {
+pub(crate) fn get(range: RangeRequest) -> RequestOp {
     RequestOp { request: Some(Request::RequestRange(range)) }
 }
 
-pub fn delete(key: Bytes) -> RequestOp {
+pub(crate) fn delete(key: Bytes) -> RequestOp {
     RequestOp { request: Some(Request::RequestDeleteRange(deletion(one_key(key)))) }
 }
 
 /// Compares the revision of the last change of `key`, which is 0 for a missing key.
-pub fn modified(key: Bytes, result: CompareResult, revision: i64) -> Compare {
+pub(crate) fn modified(key: Bytes, result: CompareResult, revision: i64) -> Compare {
     let target_union = Some(TargetUnion::ModRevision(revision));
     Compare { key, result: result.into(), target: CompareTarget::Mod.into(), target_union, ..Compare::default() }
 }
 
-pub fn revision(header: &Option<ResponseHeader>) -> i64 {
+pub(crate) fn revision(header: &Option<ResponseHeader>) -> i64 {
     header.as_ref().map_or(0, |header| header.revision)
 }
 
 /// Returns the revision of the last change of the first key, or 0 if there is no key.
-pub fn mod_revision(range: &RangeResponse) -> i64 {
+pub(crate) fn mod_revision(range: &RangeResponse) -> i64 {
     range.kvs.first().map_or(0, |kv| kv.mod_revision)
 }
 
 /// Returns the results of the reads of a transaction.
-pub fn ranges(txn: &TxnResponse) -> impl Iterator<Item = &RangeResponse> {
+pub(crate) fn ranges(txn: &TxnResponse) -> impl Iterator<Item = &RangeResponse> {
     txn.responses.iter().filter_map(|op| match &op.response {
         Some(Response::ResponseRange(range)) => Some(range),
         _ => None,
@@ -64,7 +64,7 @@ pub fn ranges(txn: &TxnResponse) -> impl Iterator<Item = &RangeResponse> {
 }
 
 /// Reads a range in pages, all at the revision of the first page. Returns that revision.
-pub async fn list(pool: &Pool, client: usize, mut request: RangeRequest, page_keys: i64) -> Result<i64, Failure> {
+pub(crate) async fn list(pool: &Pool, client: usize, mut request: RangeRequest, page_keys: i64) -> Result<i64, Failure> {
     request.limit = page_keys;
     loop {
         let page: RangeResponse = pool.call(client, method::RANGE, &request).await?;

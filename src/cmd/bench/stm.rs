@@ -28,7 +28,7 @@ const KEYS_PER_TXN_MAX: usize = 100_000;
 /// Read and write keys in software transactions, which are repeated after a conflict
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench stm --keys 100 --keys-per-txn 4 --clients 20")]
-pub struct StmArgs {
+pub(crate) struct StmArgs {
     /// Isolation of the transactions
     #[arg(long, value_enum, default_value = "r")]
     isolation: Isolation,
@@ -72,7 +72,7 @@ enum Locker {
 }
 
 impl StmArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(KEY_BYTES, self.val_size)?;
         check("--keys", self.keys, KEYS_MAX)?;
         let most = self.keys.min(KEYS_PER_TXN_MAX);

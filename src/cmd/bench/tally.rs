@@ -18,10 +18,10 @@ use futures_util::stream::StreamExt;
 /// Longest recorded latency. Longer ones count as this.
 const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;
 /// Limit of different error texts. Further ones are counted together.
-pub const ERROR_TEXTS_MAX: usize = 32;
+pub(crate) const ERROR_TEXTS_MAX: usize = 32;
 
 /// Counts responses during a run.
-pub struct Tally {
+pub(crate) struct Tally {
     latencies: Histogram<u64>,
     errors: BTreeMap<String, u64>,
     /// The same errors in the words of etcd's client.
@@ -32,7 +32,7 @@ pub struct Tally {
 
 /// What plots and etcd's formats need besides [`Figures`]. Times are in seconds.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Detail {
+pub(crate) struct Detail {
     pub elapsed: Duration,
     /// Latencies in ascending order, each with its number of requests.
     pub latencies: Vec<(f64, u64)>,
@@ -45,20 +45,20 @@ pub struct Detail {
 
 impl Detail {
     /// Returns the number of successful requests.
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.latencies.iter().map(|(_, count)| count).sum()
     }
 
-    pub fn per_second(&self) -> f64 {
+    pub(crate) fn per_second(&self) -> f64 {
         self.count() as f64 / self.elapsed.as_secs_f64()
     }
 
-    pub fn slowest(&self) -> f64 {
+    pub(crate) fn slowest(&self) -> f64 {
         self.latencies.last().map_or(0.0, |(latency, _)| *latency)
     }
 
     /// Returns the latency at an index of all requests, counted from the fastest.
-    pub fn at(&self, index: u64) -> Option<f64> {
+    pub(crate) fn at(&self, index: u64) -> Option<f64> {
         let mut seen = 0;
         self.latencies.iter().find_map(|&(latency, count)| {
             seen += count;
@@ -77,7 +77,7 @@ impl Default for Tally {
 impl Tally {
     /// Counts one request: its latency if it succeeded, or else its error. Failed requests have no
     /// latency, because a server that refuses everything immediately would look fast.
-    pub fn add(&mut self, latency: Duration, outcome: Result<(), Failure>) {
+    pub(crate) fn add(&mut self, latency: Duration, outcome: Result<(), Failure>) {
         match outcome {
             Ok(()) => {
                 let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
@@ -88,7 +88,7 @@ impl Tally {
     }
 
     /// Like [`Tally::add`], and adds a successful request to the timeline.
-    pub fn add_at(&mut self, started: Instant, latency: Duration, outcome: Result<(), Failure>) {
+    pub(crate) fn add_at(&mut self, started: Instant, latency: Duration, outcome: Result<(), Failure>) {
         if outcome.is_ok() {
             self.timeline.add(started, latency);
         }
@@ -96,17 +96,17 @@ impl Tally {
     }
 
     /// Counts a request that ends now.
-    pub fn add_since(&mut self, started: Instant, outcome: Result<(), Failure>) {
+    pub(crate) fn add_since(&mut self, started: Instant, outcome: Result<(), Failure>) {
         self.add_at(started, started.elapsed(), outcome);
     }
 
     /// Counts one failure.
-    pub fn add_error(&mut self, failure: Failure) {
+    pub(crate) fn add_error(&mut self, failure: Failure) {
         self.add_errors(failure, 1);
     }
 
     /// Counts the same failure `count` times.
-    pub fn add_errors(&mut self, failure: Failure, count: u64) {
+    pub(crate) fn add_errors(&mut self, failure: Failure, count: u64) {
         if count == 0 {
             return;
         }
@@ -120,27 +120,27 @@ impl Tally {
     }
 
     /// Number of successful requests.
-    pub fn succeeded(&self) -> u64 {
+    pub(crate) fn succeeded(&self) -> u64 {
         self.latencies.len()
     }
 
     /// Number of failed requests.
-    pub fn failed(&self) -> u64 {
+    pub(crate) fn failed(&self) -> u64 {
         self.errors.values().sum()
     }
 
     /// The first lost connection.
-    pub fn lost(&self) -> Option<&Failure> {
+    pub(crate) fn lost(&self) -> Option<&Failure> {
         self.lost.as_ref()
     }
 
     /// Error texts with their counts.
-    pub fn errors(&self) -> &BTreeMap<String, u64> {
+    pub(crate) fn errors(&self) -> &BTreeMap<String, u64> {
         &self.errors
     }
 
     /// The results of a run that took `elapsed`.
-    pub fn figures(&self, elapsed: Duration) -> Figures {
+    pub(crate) fn figures(&self, elapsed: Duration) -> Figures {
         let seconds = elapsed.as_secs_f64();
         let per_second = if seconds > 0.0 { self.succeeded() as f64 / seconds } else { 0.0 };
         Figures {
@@ -153,7 +153,7 @@ impl Tally {
     }
 
     /// Returns the whole distribution of a run that took `elapsed`.
-    pub fn detail(&self, elapsed: Duration) -> Detail {
+    pub(crate) fn detail(&self, elapsed: Duration) -> Detail {
         let seconds = |nanos| self.latencies.median_equivalent(nanos) as f64 / 1e9;
         Detail {
             elapsed,
@@ -166,7 +166,7 @@ impl Tally {
     }
 
     /// The distribution of the latencies. All values are zero if there are none.
-    pub fn latency_us(&self) -> LatencyUs {
+    pub(crate) fn latency_us(&self) -> LatencyUs {
         let at = |quantile| rounded(self.latencies.value_at_quantile(quantile) as f64 / 1e3, 1);
         LatencyUs {
             p50: at(0.5),
@@ -181,7 +181,7 @@ impl Tally {
 
 /// The result of a run.
 #[derive(Default)]
-pub struct Run {
+pub(crate) struct Run {
     pub tally: Tally,
     /// Open loop: how late each request was sent.
     pub sent_late: Option<Tally>,

@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-pub const SLOTS_PER_SECOND: u64 = 10;
+pub(crate) const SLOTS_PER_SECOND: u64 = 10;
 const SLOT_NANOS: u64 = 1_000_000_000 / SLOTS_PER_SECOND;
 /// The timeline ends after one day. Later requests count only in the totals.
 const SLOTS_MAX: usize = 86_400 * SLOTS_PER_SECOND as usize;
 
 /// The requests of one period, and their latencies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Slot {
+pub(crate) struct Slot {
     /// The beginning of the period, in slots since the Unix epoch.
     pub number: u64,
     pub count: u64,
@@ -20,7 +20,7 @@ pub struct Slot {
 
 impl Slot {
     /// Joins consecutive slots, at least one.
-    pub fn join(slots: &[Slot]) -> Slot {
+    pub(crate) fn join(slots: &[Slot]) -> Slot {
         Slot {
             number: slots[0].number,
             count: slots.iter().map(|slot| slot.count).sum(),
@@ -32,19 +32,19 @@ impl Slot {
 }
 
 /// Slots without gaps.
-pub struct Timeline {
+pub(crate) struct Timeline {
     start: Instant,
     start_unix_nanos: u64,
     slots: Vec<Slot>,
 }
 
 impl Timeline {
-    pub fn start() -> Timeline {
+    pub(crate) fn start() -> Timeline {
         let unix = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         Timeline { start: Instant::now(), start_unix_nanos: unix.as_nanos() as u64, slots: Vec::new() }
     }
 
-    pub fn add(&mut self, started: Instant, latency: Duration) {
+    pub(crate) fn add(&mut self, started: Instant, latency: Duration) {
         let first = self.start_unix_nanos / SLOT_NANOS;
         let unix_nanos = self.start_unix_nanos + started.saturating_duration_since(self.start).as_nanos() as u64;
         let index = (unix_nanos / SLOT_NANOS - first) as usize;
@@ -62,7 +62,7 @@ impl Timeline {
     }
 
     /// Returns the slots from the first request to the last.
-    pub fn slots(&self) -> Vec<Slot> {
+    pub(crate) fn slots(&self) -> Vec<Slot> {
         self.slots.iter().copied().skip_while(|slot| slot.count == 0).collect()
     }
 }

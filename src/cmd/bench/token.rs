@@ -11,7 +11,7 @@ use super::failure::Failure;
 /// Refusals after which a request may succeed with a new token.
 const REFUSALS: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
 
-pub struct AuthToken {
+pub(crate) struct AuthToken {
     login: Bytes,
     current: RefCell<Option<HeaderValue>>,
     renewing: Mutex<()>,
@@ -19,22 +19,22 @@ pub struct AuthToken {
 
 impl AuthToken {
     /// `login` is the framed request that logs in.
-    pub fn new(login: Bytes) -> AuthToken {
+    pub(crate) fn new(login: Bytes) -> AuthToken {
         AuthToken { login, current: RefCell::default(), renewing: Mutex::default() }
     }
 
     /// Returns the token. There is none while authentication is disabled.
-    pub fn current(&self) -> Option<HeaderValue> {
+    pub(crate) fn current(&self) -> Option<HeaderValue> {
         self.current.borrow().clone()
     }
 
     /// Returns whether the server has refused a request because of its token.
-    pub fn is_refused(failure: &Failure) -> bool {
+    pub(crate) fn is_refused(failure: &Failure) -> bool {
         matches!(failure, Failure::Status { message, .. } if REFUSALS.contains(&message.as_str()))
     }
 
     /// Logs in, unless another client has already replaced the `refused` token.
-    pub async fn renew(
+    pub(crate) async fn renew(
         &self,
         refused: Option<HeaderValue>,
         log_in: impl AsyncFnOnce(Bytes) -> Result<String, Failure>,

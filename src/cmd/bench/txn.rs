@@ -20,7 +20,7 @@ const TXN_OPS_MAX: u64 = 100_000;
 
 /// Put several keys in each transaction
 #[derive(clap::Args, Clone, Debug)]
-pub struct TxnArgs {
+pub(crate) struct TxnArgs {
     /// Puts in each transaction; their keys follow each other in the key space
     #[arg(long, default_value_t = 1)]
     txn_ops: u64,
@@ -38,7 +38,7 @@ struct Txns {
 }
 
 impl TxnArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
         let space = self.keys.space(load, self.sizes.key_size)?;
         // A transaction must not put the same key twice.

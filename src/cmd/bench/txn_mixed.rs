@@ -22,7 +22,7 @@ use crate::cmd::support::args::unused_args::UnusedArgs;
 /// Mix transactions that read a range with transactions that put a key
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench txn-mixed --rw-ratio 4 --key-space-size 1000 --clients 50")]
-pub struct MixedArgs {
+pub(crate) struct MixedArgs {
     /// Reads for each write
     #[arg(long, default_value_t = 1.0)]
     rw_ratio: f64,
@@ -45,7 +45,7 @@ pub struct MixedArgs {
 }
 
 impl MixedArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
         ensure!(self.rw_ratio.is_finite() && self.rw_ratio >= 0.0, "--rw-ratio {} must be 0 or more", self.rw_ratio);
         let space = load.key_space(self.key_space_size, self.sizes.key_size)?;

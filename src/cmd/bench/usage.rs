@@ -15,7 +15,7 @@ use super::{
 
 /// What a run has used.
 #[derive(Clone, Debug, Default)]
-pub struct ResourceUse {
+pub(crate) struct ResourceUse {
     /// Processor time of the generator.
     pub generator: Duration,
     pub server: Option<ServerUsage>,
@@ -24,7 +24,7 @@ pub struct ResourceUse {
 }
 
 /// Measures this process and the servers: by their process ids if given, or else by their metrics.
-pub struct Meter<'a> {
+pub(crate) struct Meter<'a> {
     pool: &'a Pool,
     load: &'a Load,
     start: ResourceUse,
@@ -35,7 +35,7 @@ impl<'a> Meter<'a> {
     ///
     /// # Errors
     /// A process does not exist. Unreadable metrics are only noted in the result.
-    pub async fn start(pool: &'a Pool, load: &'a Load) -> anyhow::Result<Meter<'a>> {
+    pub(crate) async fn start(pool: &'a Pool, load: &'a Load) -> anyhow::Result<Meter<'a>> {
         let servers = read_servers(pool, load).await?;
         Ok(Meter { pool, load, start: ResourceUse { generator: own_cpu(), ..servers } })
     }
@@ -44,7 +44,7 @@ impl<'a> Meter<'a> {
     ///
     /// # Errors
     /// One of the processes has ended.
-    pub async fn used(self) -> anyhow::Result<ResourceUse> {
+    pub(crate) async fn used(self) -> anyhow::Result<ResourceUse> {
         let generator = own_cpu().saturating_sub(self.start.generator);
         let Some(start) = self.start.server else { return Ok(ResourceUse { generator, ..self.start }) };
         let now = read_servers(self.pool, self.load).await?;
@@ -54,7 +54,7 @@ impl<'a> Meter<'a> {
 }
 
 /// Returns the processor time of this process.
-pub fn own_cpu() -> Duration {
+pub(crate) fn own_cpu() -> Duration {
     let own = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
     Duration::new(own.tv_sec.unsigned_abs(), own.tv_nsec as u32)
 }

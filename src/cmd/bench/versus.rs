@@ -13,7 +13,7 @@ use crate::cmd::support::signals::Signals;
 
 /// The results of both sides and their ratios.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Comparison {
+pub(crate) struct Comparison {
     pub operation: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variant: Option<&'static str>,
@@ -28,7 +28,7 @@ pub struct Comparison {
 
 /// The rounds of one side.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Side {
+pub(crate) struct Side {
     pub endpoints: Vec<String>,
     pub median: Medians,
     pub runs: Vec<Report>,
@@ -36,7 +36,7 @@ pub struct Side {
 
 /// The median of each value over all rounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Medians {
+pub(crate) struct Medians {
     pub requests_per_second: f64,
     pub p50_us: f64,
     pub p99_us: f64,
@@ -49,7 +49,7 @@ pub struct Medians {
 
 /// A's median over B's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct Ratios {
+pub(crate) struct Ratios {
     pub requests_per_second: Option<f64>,
     pub p50: Option<f64>,
     pub p99: Option<f64>,
@@ -61,7 +61,7 @@ pub struct Ratios {
 ///
 /// # Errors
 /// A failed round, or an interrupt before both sides had a complete round.
-pub async fn compare(shared: &Shared, operation: &OperationArgs) -> anyhow::Result<Comparison> {
+pub(crate) async fn compare(shared: &Shared, operation: &OperationArgs) -> anyhow::Result<Comparison> {
     let others = shared.vs_endpoints()?;
     let (mut a, mut b) = (Vec::new(), Vec::new());
     'rounds: for round in 0..shared.rounds {
@@ -114,7 +114,7 @@ impl Comparison {
     }
 
     /// The comparison as text.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut out = format!("{}: {} rounds on each side, alternating; medians\n", self.a.runs[0].title(), self.rounds);
         for (name, side) in [("A", &self.a), ("B", &self.b)] {
             let rates: Vec<String> = side.runs.iter().map(|run| format!("{:.0}", run.figures.requests_per_second)).collect();
@@ -141,7 +141,7 @@ impl Comparison {
 }
 
 impl Side {
-    pub fn new(runs: Vec<Report>) -> Side {
+    pub(crate) fn new(runs: Vec<Report>) -> Side {
         let of = |figure: fn(&Report) -> f64| median(runs.iter().map(figure).collect()).unwrap_or_default();
         let median = Medians {
             requests_per_second: of(|run| run.figures.requests_per_second),
@@ -158,7 +158,7 @@ impl Side {
 }
 
 /// The middle value, or the mean of the two in the middle.
-pub fn median(mut figures: Vec<f64>) -> Option<f64> {
+pub(crate) fn median(mut figures: Vec<f64>) -> Option<f64> {
     figures.sort_by(f64::total_cmp);
     let middle = figures.len() / 2;
     match figures.len() {

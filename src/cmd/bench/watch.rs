@@ -42,7 +42,7 @@ const STAMP_BYTES: usize = 8;
 
 /// Put to watched keys and count the received events
 #[derive(clap::Args, Clone, Debug)]
-pub struct WatchArgs {
+pub(crate) struct WatchArgs {
     /// Watch streams, spread over the connections
     #[arg(long, default_value_t = 10)]
     streams: usize,
@@ -73,16 +73,16 @@ pub struct WatchArgs {
 }
 
 const WATCHED_KEYS_MAX: usize = 100_000_000;
-pub const STREAMS_MAX: usize = 1_000_000;
-pub const WATCHERS_PER_STREAM_MAX: usize = 1_000_000;
+pub(crate) const STREAMS_MAX: usize = 1_000_000;
+pub(crate) const WATCHERS_PER_STREAM_MAX: usize = 1_000_000;
 /// Number of puts if the flags do not set it.
-pub const PUTS_DEFAULT: u64 = 1000;
+pub(crate) const PUTS_DEFAULT: u64 = 1000;
 /// How often the run checks, at its end, whether the last events have arrived.
 const LAST_EVENTS_POLL: Duration = Duration::from_millis(1);
 
 impl WatchArgs {
     /// Applies this operation's own flags for total and rate to the load.
-    pub fn adjust(&self, load: &mut Load) -> anyhow::Result<()> {
+    pub(crate) fn adjust(&self, load: &mut Load) -> anyhow::Result<()> {
         load.pace.total = self.puts.or(load.pace.total);
         if let Some(rate) = self.put_rate {
             check_rate("--put-rate", rate)?;
@@ -91,7 +91,7 @@ impl WatchArgs {
         Ok(())
     }
 
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, self.val_size)?;
         let watched = &self.watched(load)?;
         check("--streams", self.streams, STREAMS_MAX)?;

@@ -28,7 +28,7 @@ const COUNT_MAX: usize = 100_000_000;
 /// Get a key repeatedly while watchers catch up with past events
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench watch-get --watchers 5000 --streams 10")]
-pub struct WatchGetArgs {
+pub(crate) struct WatchGetArgs {
     /// Watchers on all streams together
     #[arg(long, default_value_t = 10_000)]
     watchers: usize,
@@ -41,7 +41,7 @@ pub struct WatchGetArgs {
 }
 
 impl WatchGetArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check("--watchers", self.watchers, COUNT_MAX)?;
         check("--streams", self.streams, STREAMS_MAX)?;
         check("--events", self.events, COUNT_MAX)?;

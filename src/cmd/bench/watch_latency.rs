@@ -22,7 +22,7 @@ const RATE_DEFAULT: f64 = 100.0;
 /// Measure the time from the response of a put to its events
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench watch-latency --put-rate 500 --prevkv")]
-pub struct LatencyArgs {
+pub(crate) struct LatencyArgs {
     /// Watch streams, spread over the connections
     #[arg(long, default_value_t = 10)]
     streams: usize,
@@ -48,7 +48,7 @@ pub struct LatencyArgs {
 
 impl LatencyArgs {
     /// Applies this operation's own flags for total and rate to the load.
-    pub fn adjust(&self, load: &mut Load) -> anyhow::Result<()> {
+    pub(crate) fn adjust(&self, load: &mut Load) -> anyhow::Result<()> {
         let rate = self.put_rate.or(load.pace.rate).unwrap_or(RATE_DEFAULT);
         check_rate("--put-rate", rate)?;
         load.pace.rate = (rate > 0.0).then_some(rate);
@@ -57,7 +57,7 @@ impl LatencyArgs {
         Ok(())
     }
 
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, self.val_size)?;
         check("--streams", self.streams, STREAMS_MAX)?;
         check("--watchers-per-stream", self.watchers_per_stream, WATCHERS_PER_STREAM_MAX)?;

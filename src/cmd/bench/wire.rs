@@ -40,7 +40,7 @@ use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
-pub const PREFIX_BYTES: usize = 5;
+pub(crate) const PREFIX_BYTES: usize = 5;
 /// Longest accepted response. Source: etcd's client.
 const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 /// Receive windows, large enough that window updates are rare and never delay a response.
@@ -49,7 +49,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 64 << 20;
 
 /// A server's address, `host:port`, without its scheme.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     authority: String,
     /// Whether the scheme requires TLS, if there was a scheme.
     tls: Option<bool>,
@@ -76,13 +76,13 @@ impl FromStr for Endpoint {
 
 impl Endpoint {
     /// The URL. Without a scheme, TLS is used if it is configured.
-    pub fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
+    pub(crate) fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
         let scheme = if self.tls.unwrap_or(tls.is_some()) { "https" } else { "http" };
         format!("{scheme}://{}", self.authority)
     }
 
     /// Whether the scheme requires TLS.
-    pub fn needs_tls(&self) -> bool {
+    pub(crate) fn needs_tls(&self) -> bool {
         self.tls == Some(true)
     }
 }
@@ -94,7 +94,7 @@ impl fmt::Display for Endpoint {
 }
 
 /// One HTTP/2 connection. A task of the runtime moves its frames until the last caller is dropped.
-pub struct Http2Connection {
+pub(crate) struct Http2Connection {
     sender: SendRequest<Bytes>,
     endpoint: Endpoint,
     /// The URL with its scheme.
@@ -107,7 +107,7 @@ impl Http2Connection {
     /// # Errors
     /// With the name of the endpoint: connection refused, unknown host, not HTTP/2, or no response
     /// within `time_limit`.
-    pub async fn connect(
+    pub(crate) async fn connect(
         endpoint: &Endpoint,
         time_limit: Duration,
         tls: Option<&Arc<ClientTls>>,
@@ -146,13 +146,13 @@ impl Http2Connection {
     }
 
     /// The server at the other end.
-    pub fn endpoint(&self) -> &Endpoint {
+    pub(crate) fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
     /// A caller of the method at `path`, such as `/etcdserverpb.KV/Put`. Each call may take
     /// `time_limit`.
-    pub fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<AuthToken>>) -> MethodClient {
+    pub(crate) fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<AuthToken>>) -> MethodClient {
         let uri = format!("{}{path}", self.url);
         let request = Request::post(uri)
             .version(http::Version::HTTP_2)
@@ -171,7 +171,7 @@ impl Http2Connection {
 }
 
 /// Calls one method, one call at a time.
-pub struct MethodClient {
+pub(crate) struct MethodClient {
     sender: SendRequest<Bytes>,
     request: Request<()>,
     token: Option<Rc<AuthToken>>,
@@ -182,12 +182,12 @@ pub struct MethodClient {
 impl MethodClient {
     /// Sends `framed` (see [`frame`]) as the only message and waits for the status. The content of
     /// the response is ignored.
-    pub async fn call(&mut self, framed: Bytes) -> Result<(), Failure> {
+    pub(crate) async fn call(&mut self, framed: Bytes) -> Result<(), Failure> {
         self.exchange(framed, None).await
     }
 
     /// Like [`MethodClient::call`], but decodes the one message of the response.
-    pub async fn call_for<M: Message + Default>(&mut self, framed: Bytes) -> Result<M, Failure> {
+    pub(crate) async fn call_for<M: Message + Default>(&mut self, framed: Bytes) -> Result<M, Failure> {
         let mut answer = BytesMut::new();
         self.exchange(framed, Some(&mut answer)).await?;
         decode(answer)
@@ -207,7 +207,7 @@ impl MethodClient {
     }
 
     /// Sends a login on the connection of this caller, and returns the token.
-    pub async fn authenticate(&mut self, framed: Bytes) -> Result<String, Failure> {
+    pub(crate) async fn authenticate(&mut self, framed: Bytes) -> Result<String, Failure> {
         let mut head = self.request.clone();
         let mut uri = head.uri().clone().into_parts();
         uri.path_and_query = Some(http::uri::PathAndQuery::from_static(method::AUTHENTICATE));
@@ -231,7 +231,7 @@ impl MethodClient {
     }
 
     /// Opens a bidirectional stream.
-    pub async fn open(&mut self) -> Result<(Outgoing, Incoming), Failure> {
+    pub(crate) async fn open(&mut self) -> Result<(Outgoing, Incoming), Failure> {
         let head = self.head();
         let MethodClient { sender, time_limit, endpoint, .. } = self;
         let opened = async {
@@ -330,20 +330,20 @@ fn status(headers: &HeaderMap) -> Result<(), Failure> {
 }
 
 /// The sending half of a stream. Dropping both halves cancels the stream.
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     stream: SendStream<Bytes>,
     endpoint: Endpoint,
 }
 
 impl Outgoing {
     /// Queues one framed message.
-    pub fn send(&mut self, framed: Bytes) -> Result<(), Failure> {
+    pub(crate) fn send(&mut self, framed: Bytes) -> Result<(), Failure> {
         self.stream.send_data(framed, false).map_err(|e| CallError::from(e).into_failure(&self.endpoint))
     }
 }
 
 /// The receiving half of a stream: whole messages, still encoded.
-pub struct Incoming {
+pub(crate) struct Incoming {
     response: Option<h2::client::ResponseFuture>,
     body: Option<RecvStream>,
     /// The beginning of an incomplete message.
@@ -356,7 +356,7 @@ impl Incoming {
     ///
     /// # Errors
     /// The status that ended the stream. A server never ends such a stream normally.
-    pub async fn receive(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
+    pub(crate) async fn receive(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
         self.receive_piece(each).await.map_err(|e| e.into_failure(&self.endpoint))
     }
 
@@ -417,7 +417,7 @@ fn next_message<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Failure> {
 }
 
 /// Encodes a message with its length prefix.
-pub fn frame(message: &impl Message) -> Bytes {
+pub(crate) fn frame(message: &impl Message) -> Bytes {
     let length = message.encoded_len();
     let mut framed = BytesMut::with_capacity(PREFIX_BYTES + length);
     framed.put_u8(0);

@@ -22,7 +22,7 @@ const SECS_PER_DAY: i64 = 24 * 3600;
 /// Reports all problems that it finds. The exit code is 0 if the files can be used, and 1
 /// otherwise. Warnings, such as a certificate that expires soon, do not change the exit code.
 #[derive(clap::Args, Debug)]
-pub struct Args {
+pub(crate) struct Args {
     /// Certificate, followed by its intermediate certificates
     #[arg(long, value_name = "FILE")]
     cert: Option<PathBuf>,
@@ -64,7 +64,7 @@ enum Role {
 }
 
 impl Args {
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         if [&self.cert, &self.key, &self.ca, &self.crl].iter().all(|file| file.is_none()) {
             return Err(CliError::bad_args("there is nothing to check: give --cert, --key, --ca or --crl"));
         }

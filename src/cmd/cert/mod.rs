@@ -14,7 +14,7 @@ use super::support::error::CliError;
 /// quorate_tls_expiry_timestamp_seconds when its files expire.
 #[derive(Parser, Debug)]
 #[command(name = "cert", subcommand_required = true, arg_required_else_help = true, disable_help_subcommand = true)]
-pub struct Cli {
+pub(crate) struct Cli {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -27,7 +27,7 @@ enum Verb {
 impl Cli {
     /// # Errors
     /// Those of the subcommand.
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let Verb::Check(args) = self.verb;
         args.run()
     }

@@ -19,19 +19,19 @@ use quorate_proto::etcdserverpb::{AuthRoleListRequest, AuthUserListRequest, Leas
 use std::{ffi::OsString, time::Duration};
 
 /// Time for a lookup in the cluster, unless `--command-timeout` is given.
-pub const LOOKUP_TIME: Duration = Duration::from_secs(1);
+pub(crate) const LOOKUP_TIME: Duration = Duration::from_secs(1);
 /// More keys are not offered.
 const KEYS_MAX: usize = 1000;
 
 /// The candidates for a word.
-pub enum Candidates {
+pub(crate) enum Candidates {
     Known(Vec<String>),
     /// They must be looked up in the cluster that the line's flags name.
     Live(Operand, Line),
 }
 
 /// Returns the candidates for `word`, which follows the words `before`.
-pub fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
+pub(crate) fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
     let known = |names: Vec<String>| Candidates::Known(names.into_iter().filter(|name| name.starts_with(word)).collect());
     let read = |words| command_line::read(root, Personality::Quorate, words).ok();
     if let Some((_, path)) = before.split_first().filter(|(first, _)| *first == "help") {
@@ -63,7 +63,7 @@ pub fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
 /// Asks the cluster for the names that begin with `word`. Keys are relative to `base`.
 ///
 /// A failure gives no candidates, because a message would disturb the line that is being typed.
-pub async fn look_up(client: &Client, operand: Operand, base: &[u8], word: &str) -> Vec<String> {
+pub(crate) async fn look_up(client: &Client, operand: Operand, base: &[u8], word: &str) -> Vec<String> {
     let names = tokio::time::timeout_at(client.deadline(), Box::pin(names(client, operand, base, word))).await;
     let names = names.into_iter().flatten().flatten();
     names.filter(|name| name.starts_with(word) && !name.contains(char::is_control)).collect()

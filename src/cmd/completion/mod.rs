@@ -3,10 +3,10 @@
 //! The scripts know no commands. They run `quorate __complete LINE` with the text before the cursor,
 //! and get one candidate per line. Without candidates, the shell completes file names.
 
-pub mod candidates;
+pub(crate) mod candidates;
 mod shells;
 
-pub use shells::SHELLS;
+pub(crate) use shells::SHELLS;
 
 use super::support::{
     args::{
@@ -22,19 +22,19 @@ use candidates::Candidates;
 use std::{env, ffi::OsString};
 
 /// The hidden command that the scripts run.
-pub const REQUEST: &str = "__complete";
+pub(crate) const REQUEST: &str = "__complete";
 
 /// Print the completion script of a shell
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate completion <shell>")]
-pub struct Args {
+pub(crate) struct Args {
     /// One of bash, zsh, fish and powershell
     #[arg(value_name = "SHELL", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Args {
-    pub fn run(self, program: &str) -> Result<(), CliError> {
+    pub(crate) fn run(self, program: &str) -> Result<(), CliError> {
         let refusal = |text| CliError::new(Kind::General, text).hint("Name a shell: bash, zsh, fish or powershell");
         let [name] = &self.args[..] else { return Err(refusal(format!("accepts 1 arg(s), received {}", self.args.len()))) };
         let name = key::text(name);
@@ -46,7 +46,7 @@ impl Args {
 }
 
 /// Prints the candidates for the last word of a command line.
-pub fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> {
+pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> {
     // The mark makes a word of the empty text after a space. The last word may be in open quotes.
     let words = ["", "'", "\""].iter().find_map(|quote| shlex::split(&format!("{text}\0{quote}"))).unwrap_or_default();
     let [_program, before @ .., word] = &words[..] else { return Ok(()) };
@@ -75,7 +75,7 @@ fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, 
 }
 
 /// The flags for lookups, which must be quick and silent.
-pub fn lookup_flags(global: &Global, line: &Line) -> Global {
+pub(crate) fn lookup_flags(global: &Global, line: &Line) -> Global {
     let command_timeout = if line.has("command-timeout") { global.command_timeout } else { candidates::LOOKUP_TIME };
     Global { command_timeout, fails_fast: true, debug: false, ..global.clone() }
 }

@@ -1,13 +1,13 @@
 //! The shells that have a completion script.
 
 /// A shell with its script.
-pub struct Shell {
+pub(crate) struct Shell {
     pub name: &'static str,
     pub file: &'static str,
     pub script: &'static str,
 }
 
-pub const SHELLS: [Shell; 4] = [
+pub(crate) const SHELLS: [Shell; 4] = [
     Shell { name: "bash", file: "quorate.bash", script: include_str!("script.bash") },
     Shell { name: "zsh", file: "_quorate", script: include_str!("script.zsh") },
     Shell { name: "fish", file: "quorate.fish", script: include_str!("script.fish") },

@@ -13,7 +13,7 @@ use quorate_core::offline::backup::{self, BackupContents};
 use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
-pub struct BackupKeys {
+pub(crate) struct BackupKeys {
     /// The offset and length of each key's value.
     index: BTreeMap<Bytes, (u64, usize)>,
     values: File,
@@ -22,7 +22,7 @@ pub struct BackupKeys {
 
 impl BackupKeys {
     /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
-    pub fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
+    pub(crate) fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
         backup::status(path).map_err(failure)?;
         let mut keys = Self {
             index: BTreeMap::new(),
@@ -38,7 +38,7 @@ impl BackupKeys {
     }
 
     /// Removes and returns the first key.
-    pub fn pop(&mut self) -> Result<Option<KeyValue>, CliError> {
+    pub(crate) fn pop(&mut self) -> Result<Option<KeyValue>, CliError> {
         let Some((key, (offset, length))) = self.index.pop_first() else { return Ok(None) };
         let mut value = vec![0; length];
         self.values.read_exact_at(&mut value, offset)?;

@@ -24,7 +24,7 @@ use std::{ffi::OsString, path::PathBuf};
 /// leases.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("from").required(true).multiple(true))]
-pub struct Args {
+pub(crate) struct Args {
     /// Compare only the keys that begin with this
     prefix: Option<OsString>,
 
@@ -54,7 +54,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, Session { client, output }: &Session, global: &Global) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session, global: &Global) -> Result<(), CliError> {
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let other = match &self.from_endpoints[..] {
             [] => client.clone(),

@@ -10,13 +10,13 @@ use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, req
 /// A running cluster no longer needs its token. Members that still wait for other members stop with an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery delete <token> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     token: TokenArg,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let opened = self.token.open(context)?;
         let TokenSession { token, session } = &opened;
         // Deletes size and members separately: a token `a/b` has its keys below those of `a`.

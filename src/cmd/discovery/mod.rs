@@ -12,14 +12,14 @@ use super::support::{context::Context, error::CliError};
 
 /// Create, inspect and delete tokens by which the members of a new cluster find each other
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     New(new::Args),
     Show(show::Args),
     Delete(delete::Args),
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::New(args) => args.run(context).await,
             Self::Show(args) => args.run(context).await,

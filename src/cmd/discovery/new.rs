@@ -19,7 +19,7 @@ use quorate_proto::etcdserverpb::{
 /// Prints the token, then the flags with which each of the cluster's members is started.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery new --size <members> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Number of members that the cluster begins with
     #[arg(long, value_name = "NUMBER", default_value = "0", hide_default_value = true)]
     size: usize,
@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !(1..=registry::SIZE_MAX).contains(&self.size) {
             return Err(CliError::bad_args(format!("--size must be a number from 1 to {}", registry::SIZE_MAX)));
         }

@@ -15,13 +15,13 @@ use quorate_proto::etcdserverpb::RangeRequest;
 /// Prints one line per member: id, name, peer URLs, and whether it registered before the cluster was full.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery show <token> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     token: TokenArg,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let opened = self.token.open(context)?;
         let TokenSession { token, session } = &opened;
         // One read, so that size and members are consistent.

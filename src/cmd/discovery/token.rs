@@ -10,20 +10,20 @@ use std::ffi::OsString;
 
 /// The argument of the verbs about one token.
 #[derive(Clone, Debug, clap::Args)]
-pub struct TokenArg {
+pub(crate) struct TokenArg {
     /// Token of the cluster
     #[arg(value_name = "TOKEN", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 /// A token, and the client of its discovery service.
-pub struct TokenSession {
+pub(crate) struct TokenSession {
     pub token: String,
     pub session: Session,
 }
 
 impl TokenArg {
-    pub fn open(&self, context: &Context) -> Result<TokenSession, CliError> {
+    pub(crate) fn open(&self, context: &Context) -> Result<TokenSession, CliError> {
         let [token] = &self.args[..] else { return Err(CliError::bad_args("discovery token is not provided")) };
         let token = check_token(key::text(token))?;
         Ok(TokenSession { token, session: context.session()? })
@@ -32,12 +32,12 @@ impl TokenArg {
 
 impl TokenSession {
     /// The error for a token that does not exist.
-    pub fn unknown(&self) -> CliError {
+    pub(crate) fn unknown(&self) -> CliError {
         CliError::new(Kind::General, format!("there is no discovery token {}", self.token))
     }
 }
 
-pub fn check_token(token: String) -> Result<String, CliError> {
+pub(crate) fn check_token(token: String) -> Result<String, CliError> {
     if registry::is_token(&token) {
         return Ok(token);
     }

@@ -14,7 +14,7 @@ const LAG_CRITICAL: u64 = 5000;
 /// Difference between clocks, in seconds. Source: etcd's own warning.
 const SKEW_WARNING: f64 = 1.0;
 
-pub fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
+pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     let mut findings = vec![quorum(view).of("quorum", None)];
     for member in &view.members {
         if let Some(problem) = view.problem(member) {

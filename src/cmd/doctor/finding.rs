@@ -2,7 +2,7 @@
 
 /// How urgent a finding is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
+pub(crate) enum Severity {
     Ok,
     /// Advice, or a check that could not run.
     Note,
@@ -11,7 +11,7 @@ pub enum Severity {
 }
 
 #[derive(Debug)]
-pub struct Finding {
+pub(crate) struct Finding {
     pub check: &'static str,
     /// `None` for the whole cluster.
     pub member: Option<String>,
@@ -20,34 +20,34 @@ pub struct Finding {
 
 /// Evidence and its rating. The worst condition that holds decides on severity and remedy.
 #[derive(Debug)]
-pub struct Verdict {
+pub(crate) struct Verdict {
     pub severity: Severity,
     pub evidence: String,
     pub remedy: Option<String>,
 }
 
 impl Verdict {
-    pub fn ok(evidence: impl Into<String>) -> Self {
+    pub(crate) fn ok(evidence: impl Into<String>) -> Self {
         Self { severity: Severity::Ok, evidence: evidence.into(), remedy: None }
     }
 
-    pub fn unknown(reason: &str, remedy: &str) -> Self {
+    pub(crate) fn unknown(reason: &str, remedy: &str) -> Self {
         Self::ok(format!("not checked: {reason}")).note_if(true, remedy)
     }
 
-    pub fn note_if(self, condition: bool, remedy: &str) -> Self {
+    pub(crate) fn note_if(self, condition: bool, remedy: &str) -> Self {
         self.raise(condition, Severity::Note, remedy)
     }
 
-    pub fn warning_if(self, condition: bool, remedy: &str) -> Self {
+    pub(crate) fn warning_if(self, condition: bool, remedy: &str) -> Self {
         self.raise(condition, Severity::Warning, remedy)
     }
 
-    pub fn critical_if(self, condition: bool, remedy: &str) -> Self {
+    pub(crate) fn critical_if(self, condition: bool, remedy: &str) -> Self {
         self.raise(condition, Severity::Critical, remedy)
     }
 
-    pub fn of(self, check: &'static str, member: Option<&str>) -> Finding {
+    pub(crate) fn of(self, check: &'static str, member: Option<&str>) -> Finding {
         Finding { check, member: member.map(str::to_owned), verdict: self }
     }
 
@@ -57,6 +57,6 @@ impl Verdict {
 }
 
 /// Formats a time that is given in seconds.
-pub fn millis(seconds: f64) -> String {
+pub(crate) fn millis(seconds: f64) -> String {
     format!("{:.*} ms", usize::from(seconds < 0.01), seconds * 1000.0)
 }

@@ -23,7 +23,7 @@ const SAMPLING_TIME: Duration = Duration::from_millis(1100);
 const HASH_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub(crate) struct Facts {
     pub name: String,
     pub status: MemberStatus,
     /// The metrics before and after the measurements. Empty if they are not available.
@@ -44,7 +44,7 @@ pub struct Facts {
     pub failures: Vec<String>,
 }
 
-pub async fn member(client: &Client, global: &Global, name: &str, status: &MemberStatus, may_write: bool) -> Facts {
+pub(crate) async fn member(client: &Client, global: &Global, name: &str, status: &MemberStatus, may_write: bool) -> Facts {
     let mut facts = Facts { name: name.to_owned(), status: status.clone(), ..Facts::default() };
     let Some(connector) = facts.keep("connection", client.connector(&status.endpoint).map_err(anyhow::Error::msg)) else {
         return facts;
@@ -65,7 +65,7 @@ pub async fn member(client: &Client, global: &Global, name: &str, status: &Membe
 }
 
 /// Asks the members for their hashes at a revision that all of them have.
-pub async fn hashes(members: Vec<(&Client, &mut Facts)>) {
+pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
     let revision = members.iter().map(|(_, facts)| facts.status.revision).min().unwrap_or(0);
     let hashing = members.into_iter().map(async |(client, facts)| {
         let deadline = Some(client.deadline() + HASH_TIME);

@@ -23,7 +23,7 @@ const CHECKS: [(&str, Check); 6] = [
     ("files", files),
 ];
 
-pub fn run(members: &[Facts]) -> Vec<Finding> {
+pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
     let mut findings = Vec::new();
     let remedy = "Run again when the member is healthy and serves HTTP on its client port.";
     for (name, check) in CHECKS {

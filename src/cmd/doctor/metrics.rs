@@ -2,21 +2,21 @@
 
 /// The text of the page.
 #[derive(Clone, Debug, Default)]
-pub struct Metrics(pub String);
+pub(crate) struct Metrics(pub String);
 
 impl Metrics {
     /// Returns the labels, with their braces, and the value of each series of a metric.
-    pub fn series<'m>(&'m self, name: &'m str) -> impl Iterator<Item = (&'m str, f64)> {
+    pub(crate) fn series<'m>(&'m self, name: &'m str) -> impl Iterator<Item = (&'m str, f64)> {
         let rests = self.0.lines().filter_map(move |line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
         rests.filter_map(|rest| rest.rsplit_once(' ').and_then(|(labels, value)| Some((labels, value.parse().ok()?))))
     }
 
-    pub fn value(&self, name: &str) -> Option<f64> {
+    pub(crate) fn value(&self, name: &str) -> Option<f64> {
         self.series(name).next().map(|(_, value)| value)
     }
 
     /// Returns the mean of what a series of a histogram has observed after an earlier page.
-    pub fn mean_since(&self, earlier: &Self, name: &str, labels: &str) -> Option<f64> {
+    pub(crate) fn mean_since(&self, earlier: &Self, name: &str, labels: &str) -> Option<f64> {
         let growth = |part| {
             let name = format!("{name}_{part}{labels}");
             Some(self.value(&name)? - earlier.value(&name).unwrap_or(0.0))
@@ -26,6 +26,6 @@ impl Metrics {
 }
 
 /// Returns the value of a label.
-pub fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
+pub(crate) fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
     labels.split_once(&format!("{name}=\""))?.1.split('"').next()
 }

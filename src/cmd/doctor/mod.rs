@@ -33,14 +33,14 @@ use measure::Facts;
 /// No data is changed. The exit code is 0 without problems, 1 for warnings and 2 for critical findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate doctor [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Do not compare the members' data, for which each reads its whole history
     #[arg(long)]
     skip_hash: bool,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let output = context.output()?;
         output.check_rows()?;
         let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };

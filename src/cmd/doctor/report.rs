@@ -11,7 +11,7 @@ use crate::cmd::support::{
 /// Width of the columns for severity and check.
 const INDENT: usize = 22;
 
-pub fn print(output: &Output, findings: &[Finding]) -> Result<(), CliError> {
+pub(crate) fn print(output: &Output, findings: &[Finding]) -> Result<(), CliError> {
     if output.has_layout() {
         let rows = findings.iter().map(|Finding { check, member, verdict }| {
             let (name, colour) = appearance(verdict.severity);

@@ -14,7 +14,7 @@ use quorate_proto::etcdserverpb::HashKvRequest;
 /// Print the hash of the history at each endpoint
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint hashkv [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Newest revision to hash, 0 for the current revision
     #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
     rev: i64,
@@ -28,7 +28,7 @@ fn number(text: &str) -> Result<i64, NumberError> {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
         let output = context.output()?;
         let mut list = Vec::new();
         let mut failure = None;

@@ -20,13 +20,13 @@ use tonic::Code;
 /// Check the health of each endpoint
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint health [options]")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
         let output = context.output()?;
         let mut checks = JoinSet::new();
         for (at, endpoint) in endpoints(context, cluster).await?.into_iter().enumerate() {

@@ -8,7 +8,7 @@ use super::support::{context::Context, error::CliError};
 
 /// Ask each endpoint about its health, status or hash
 #[derive(Clone, Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Ask all members of the cluster
     #[arg(long, global = true)]
     cluster: bool,
@@ -25,7 +25,7 @@ enum Verb {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self.verb {
             Verb::Health(args) => args.run(context, self.cluster).await,
             Verb::Status(args) => args.run(context, self.cluster).await,

@@ -16,13 +16,13 @@ use quorate_proto::etcdserverpb::StatusRequest;
 /// leader, is learner, raft term, raft index, raft applied index, errors, downgrade target, downgrade enabled.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint status [options]")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
         let output = context.output()?;
         let mut list = Vec::new();
         let mut failed = false;

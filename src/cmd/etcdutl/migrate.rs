@@ -14,7 +14,7 @@ const NEWEST: (u32, u32) = (3, 7);
 /// Prepare the data directory of a stopped etcd member for another version of etcd
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  etcdutl migrate --data-dir=default.etcd --target-version=3.6")]
-pub struct Args {
+pub(crate) struct Args {
     /// Data directory of the member
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
@@ -29,7 +29,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self) -> Result<(), CliError> {
+    pub(crate) fn run(self) -> Result<(), CliError> {
         let text = &self.target_version;
         let parsed = text.split_once('.').and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
         let target: (u32, u32) =

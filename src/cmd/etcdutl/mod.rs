@@ -25,7 +25,7 @@ use super::{
 /// Work with snapshots of etcd and quorate; no server is needed
 #[derive(Debug, Parser)]
 #[command(name = "etcdutl", disable_help_subcommand = true)]
-pub struct Cli {
+pub(crate) struct Cli {
     /// Set the output format: fields, json, simple or table
     #[arg(short, long, global = true, value_name = "FORMAT", default_value = "simple")]
     write_out: String,
@@ -61,7 +61,7 @@ enum SnapshotVerb {
 impl Cli {
     /// # Errors
     /// Those of the command; an unknown output format.
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let format = Format::by_name(&self.write_out);
         let output = Output::new(format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?, false);
         match &self.verb {
@@ -83,7 +83,7 @@ impl Cli {
 }
 
 /// Responds to a completion script.
-pub fn complete(text: &str) -> Result<(), CliError> {
+pub(crate) fn complete(text: &str) -> Result<(), CliError> {
     let mut root = Cli::command();
     root.build();
     completion::respond(&root, text)

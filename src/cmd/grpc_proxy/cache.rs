@@ -17,10 +17,10 @@ const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// A caller and its encoded request.
-pub type Name = (CallerMetadata, Bytes);
+pub(crate) type Name = (CallerMetadata, Bytes);
 
 #[derive(Default)]
-pub struct Cache {
+pub(crate) struct Cache {
     entries: HashMap<Name, Entry>,
     bytes: usize,
     lifetime: Duration,
@@ -38,21 +38,21 @@ struct Entry {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Lookup {
+pub(crate) enum Lookup {
     Hit(Bytes),
     /// Has the ticket for [`Cache::fill`].
     Miss(u64),
 }
 
 /// The keys from `start` to before `end`.
-pub struct Keys {
+pub(crate) struct Keys {
     start: Bytes,
     end: Option<Bytes>,
 }
 
 impl Keys {
     /// Reads the key and range end of a request.
-    pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
+    pub(crate) fn new(key: &Bytes, range_end: &Bytes) -> Self {
         let end = match range_end[..] {
             [] => Some([&key[..], &[0]].concat().into()),
             [0] => None,
@@ -67,15 +67,15 @@ impl Keys {
 }
 
 impl Cache {
-    pub fn new(lifetime: Duration) -> Self {
+    pub(crate) fn new(lifetime: Duration) -> Self {
         Self { lifetime, ..Self::default() }
     }
 
-    pub fn entry_count(&self) -> usize {
+    pub(crate) fn entry_count(&self) -> usize {
         self.entries.len()
     }
 
-    pub fn look_up(&mut self, name: &Name, keys: Keys, now: Instant) -> Lookup {
+    pub(crate) fn look_up(&mut self, name: &Name, keys: Keys, now: Instant) -> Lookup {
         let fresh = self.entries.get(name).filter(|entry| now.duration_since(entry.reserved_at) < self.lifetime);
         if let Some(response) = fresh.and_then(|entry| entry.response.clone()) {
             self.hits += 1;
@@ -95,7 +95,7 @@ impl Cache {
     }
 
     /// Stores a response, if its reservation still exists.
-    pub fn fill(&mut self, name: &Name, ticket: u64, response: &Bytes) {
+    pub(crate) fn fill(&mut self, name: &Name, ticket: u64, response: &Bytes) {
         if let Some(entry) = self.entries.get_mut(name).filter(|entry| entry.ticket == ticket && entry.response.is_none()) {
             entry.response = Some(response.clone());
             entry.bytes += response.len();
@@ -104,11 +104,11 @@ impl Cache {
         }
     }
 
-    pub fn invalidate(&mut self, written: &Keys) {
+    pub(crate) fn invalidate(&mut self, written: &Keys) {
         self.remove(|entry| entry.keys.overlaps(written));
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.remove(|_| true);
     }
 

@@ -26,7 +26,7 @@ const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accep
 /// Bytes by which a request may exceed the limit and still get the error that Go's clients know.
 const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 
-pub async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
+pub(crate) async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
     let (request_bytes_max, _) = proxy.flags.message_limits();
     let method = Method { proxy, path: request.uri().path().to_owned() };
     Grpc::new(Unchanged)

@@ -14,7 +14,7 @@ use quorate_core::security::tls::{
 };
 
 #[derive(Debug, clap::Args)]
-pub struct Flags {
+pub(crate) struct Flags {
     #[command(flatten)]
     pub endpoints: EndpointFlags,
 
@@ -161,7 +161,7 @@ pub struct Flags {
 
 impl Flags {
     /// Refuses flags that contradict each other or are not supported.
-    pub fn check(&self) -> anyhow::Result<()> {
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
         let registers = !self.resolver_prefix.is_empty();
         ensure!(registers == (self.resolver_ttl > 0), "--resolver-prefix and a positive --resolver-ttl must be given together");
         ensure!(!registers || !self.advertise_client_url.is_empty(), "--resolver-prefix needs --advertise-client-url");
@@ -176,13 +176,13 @@ impl Flags {
 
     /// Returns the limits for a request and for a response, in bytes. A flag of 0 means the limit
     /// of etcd's client.
-    pub fn message_limits(&self) -> (usize, usize) {
+    pub(crate) fn message_limits(&self) -> (usize, usize) {
         let limit = |flag, default| if flag == 0 { default } else { flag };
         (limit(self.max_send_bytes, 2 * 1024 * 1024), limit(self.max_recv_bytes, i32::MAX as usize))
     }
 
     /// Returns the TLS configuration for clients, if they use TLS.
-    pub fn server_tls(&self) -> anyhow::Result<Option<Arc<ServerTls>>> {
+    pub(crate) fn server_tls(&self) -> anyhow::Result<Option<Arc<ServerTls>>> {
         let host = self.endpoints.listen_addr.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
         let settings = TlsSettings {
             identity: identity(&self.cert_file, &self.key_file, "--cert-file and --key-file")?,
@@ -207,12 +207,12 @@ impl Flags {
     }
 
     /// Whether endpoints without a scheme use TLS.
-    pub fn dials_with_tls(&self) -> bool {
+    pub(crate) fn dials_with_tls(&self) -> bool {
         self.insecure_skip_tls_verify || [&self.cert, &self.key, &self.cacert].into_iter().any(|flag| file(flag).is_some())
     }
 
     /// Returns the TLS configuration for connections to members.
-    pub fn client_tls(&self) -> anyhow::Result<Arc<ClientTls>> {
+    pub(crate) fn client_tls(&self) -> anyhow::Result<Arc<ClientTls>> {
         let identity = identity(&self.cert, &self.key, "--cert and --key")?;
         if let Some(IdentityFiles { cert, .. }) = &identity {
             let chain = Contents::read(&[(cert.clone(), CERTIFICATE)])?.certificates(cert, CERTIFICATE)?;

@@ -22,7 +22,7 @@ struct AnyResponse {
 }
 
 /// Answers a read, from the cache if it is serializable.
-pub async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
+pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
     let range: RangeRequest = decode(&request)?;
     if !range.serializable {
         return forward(proxy, call, request).await;
@@ -45,7 +45,7 @@ pub async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, 
 }
 
 /// Forwards a put, a delete or a transaction, and removes its keys from the cache.
-pub async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Result<Bytes, Status> {
+pub(crate) async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Result<Bytes, Status> {
     let mut operation = match call.method() {
         "Put" => Operation::RequestPut(decode::<PutRequest>(&request)?),
         "DeleteRange" => Operation::RequestDeleteRange(decode::<DeleteRangeRequest>(&request)?),

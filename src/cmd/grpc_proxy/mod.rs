@@ -44,13 +44,13 @@ use server::{Port, Services};
 /// Forward gRPC calls to a cluster, with a cache, merged watches and a namespace
 #[derive(Debug, clap::Parser)]
 #[command(name = "grpc-proxy", disable_help_subcommand = true)]
-pub enum Cli {
+pub(crate) enum Cli {
     /// Start the proxy
     Start(Flags),
 }
 
 impl Cli {
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let Self::Start(flags) = self;
         process::run(if flags.debug { LogLevel::Debug } else { LogLevel::Info }, Box::pin(serve(flags)))
     }

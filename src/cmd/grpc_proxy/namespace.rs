@@ -18,10 +18,10 @@ use crate::cmd::support::key::prefix_end;
 
 /// The prefix. An empty one changes nothing.
 #[derive(Clone)]
-pub struct Namespace(pub Bytes);
+pub(crate) struct Namespace(pub Bytes);
 
 impl Namespace {
-    pub fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
+    pub(crate) fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
             "Range" | "RangeStream" => {
@@ -42,7 +42,7 @@ impl Namespace {
         }
     }
 
-    pub fn response(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
+    pub(crate) fn response(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
             "Range" => edit(&message, |range: &mut RangeResponse| self.remove_from(&mut range.kvs)),
@@ -64,7 +64,7 @@ impl Namespace {
     }
 
     /// Moves a range into the namespace. A range without an end stops at the end of the namespace.
-    pub fn add_to_range(&self, key: &mut Bytes, range_end: &mut Bytes) {
+    pub(crate) fn add_to_range(&self, key: &mut Bytes, range_end: &mut Bytes) {
         self.add(key);
         match range_end[..] {
             [] => {}
@@ -73,7 +73,7 @@ impl Namespace {
         }
     }
 
-    pub fn remove_from<'p>(&self, pairs: impl IntoIterator<Item = &'p mut KeyValue>) {
+    pub(crate) fn remove_from<'p>(&self, pairs: impl IntoIterator<Item = &'p mut KeyValue>) {
         pairs.into_iter().for_each(|pair| self.remove(&mut pair.key));
     }
 

@@ -14,7 +14,7 @@ use crate::cmd::support::{client::fetch_page, proxy::endpoints::DIAL_TIMEOUT};
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const JSON: &str = "application/json";
 
-pub async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
+pub(crate) async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
     let (status, kind, text) = match path {
         "/health" | "/proxy/health" => match check_health(proxy).await {
             Ok(()) => (StatusCode::OK, JSON, json!({"health": "true", "reason": ""}).to_string()),

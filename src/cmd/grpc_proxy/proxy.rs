@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use std::sync::{Arc, atomic::AtomicI64};
 
 /// What all calls share.
-pub struct Proxy {
+pub(crate) struct Proxy {
     pub flags: Flags,
     pub upstream: upstream::Upstream,
     pub namespace: namespace::Namespace,

@@ -22,7 +22,7 @@ use crate::cmd::support::{key::prefix_end, proxy::endpoints::DIAL_TIMEOUT};
 const REGISTER_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Returns the registered proxies, or this one if there are none.
-pub async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Status> {
+pub(crate) async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Status> {
     let mut members = Vec::new();
     if !proxy.flags.resolver_prefix.is_empty() {
         let key = entry_key(proxy, "");
@@ -38,7 +38,7 @@ pub async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Status> {
 }
 
 /// Keeps this proxy registered, if the flags ask for it.
-pub async fn stay_registered(proxy: &Proxy) {
+pub(crate) async fn stay_registered(proxy: &Proxy) {
     while !proxy.flags.resolver_prefix.is_empty() {
         if let Err(error) = register_and_renew(proxy).await {
             tracing::warn!(%error, "the registration of the proxy has failed; trying again");

@@ -21,12 +21,12 @@ use quorate_core::security::tls::{
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Services {
+pub(crate) enum Services {
     All,
     Pages,
 }
 
-pub struct Port {
+pub(crate) struct Port {
     proxy: Arc<Proxy>,
     tls: Option<Arc<ServerTls>>,
     handshakes: Arc<Handshakes>,
@@ -34,7 +34,7 @@ pub struct Port {
 }
 
 impl Port {
-    pub async fn run(
+    pub(crate) async fn run(
         proxy: &Arc<Proxy>,
         listener: Listener,
         tls: Option<Arc<ServerTls>>,

@@ -42,7 +42,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A member that does not answer a check in this time is left, if another one answers.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before a call or a check is repeated.
-pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// etcd's servers close connections that ping more often.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// Watches use these connections in turn, because members limit the streams of each.
@@ -53,13 +53,13 @@ const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
 /// The members, with the one in use first.
-pub struct Upstream {
+pub(crate) struct Upstream {
     links: Mutex<Vec<Arc<MemberConnections>>>,
     check_now: Notify,
 }
 
 /// The connections to one member. They are opened when they are needed.
-pub struct MemberConnections {
+pub(crate) struct MemberConnections {
     pub url: String,
     pub connector: Connector,
     client: Grpc<Channel>,
@@ -70,29 +70,29 @@ pub struct MemberConnections {
 
 impl Upstream {
     /// Begins with a random member, so that several proxies spread their load.
-    pub fn new(flags: &Flags, mut endpoints: Vec<String>) -> anyhow::Result<Self> {
+    pub(crate) fn new(flags: &Flags, mut endpoints: Vec<String>) -> anyhow::Result<Self> {
         endpoints.shuffle(&mut rand::rng());
         let links = endpoints.iter().map(|endpoint| MemberConnections::new(flags, endpoint)).collect::<Result<_, _>>()?;
         Ok(Self { links: Mutex::new(links), check_now: Notify::new() })
     }
 
-    pub fn current(&self) -> Arc<MemberConnections> {
+    pub(crate) fn current(&self) -> Arc<MemberConnections> {
         Arc::clone(&self.links.lock()[0])
     }
 
     /// Sends one request and returns its one response.
-    pub async fn unary(&self, call: &Call, request: Bytes) -> Result<Bytes, Status> {
+    pub(crate) async fn unary(&self, call: &Call, request: Bytes) -> Result<Bytes, Status> {
         only_message(self.send(call, request).await?).await.map_err(for_client)
     }
 
     /// Sends one request and returns its responses.
-    pub async fn send(&self, call: &Call, request: Bytes) -> Result<Streaming<Bytes>, Status> {
+    pub(crate) async fn send(&self, call: &Call, request: Bytes) -> Result<Streaming<Bytes>, Status> {
         let (_, responses) = self.open(call, &mut || stream::iter([request.clone()]).boxed()).await?;
         Ok(responses)
     }
 
     /// Starts a call. It is repeated for up to [`DIAL_TIMEOUT`], unless that could write twice.
-    pub async fn open(
+    pub(crate) async fn open(
         &self,
         call: &Call,
         requests: &mut (dyn FnMut() -> BoxStream<'static, Bytes> + Send),
@@ -115,7 +115,7 @@ impl Upstream {
     }
 
     /// Keeps a usable member first in the list. Calls `on_usable` with its URL after each good check.
-    pub async fn supervise(&self, on_usable: impl Fn(&str)) {
+    pub(crate) async fn supervise(&self, on_usable: impl Fn(&str)) {
         let mut was_usable = true;
         loop {
             let current = self.current();
@@ -149,7 +149,7 @@ impl Upstream {
     }
 
     /// Replaces the endpoints by the cluster's voting members at intervals, if the flags ask for it.
-    pub async fn follow_members(&self, flags: &Flags) {
+    pub(crate) async fn follow_members(&self, flags: &Flags) {
         while !flags.endpoints_auto_sync_interval.is_zero() {
             sleep(flags.endpoints_auto_sync_interval).await;
             if let Err(error) = self.update_members(flags).await {
@@ -199,7 +199,7 @@ impl MemberConnections {
     }
 
     /// Starts a call, with one attempt.
-    pub async fn open(&self, call: &Call, requests: BoxStream<'static, Bytes>) -> Result<Streaming<Bytes>, Status> {
+    pub(crate) async fn open(&self, call: &Call, requests: BoxStream<'static, Bytes>) -> Result<Streaming<Bytes>, Status> {
         let path = call.path.parse().map_err(|_| Status::unimplemented("malformed method name"))?;
         let mut client = if call.method() == "Watch" {
             self.watch_clients[self.watches_opened.fetch_add(1, Ordering::Relaxed) % WATCH_CONNECTIONS].clone()
@@ -237,7 +237,7 @@ impl stream::Stream for Requests {
 }
 
 /// Gives a lost connection the code that clients know for it.
-pub fn for_client(status: Status) -> Status {
+pub(crate) fn for_client(status: Status) -> Status {
     if status.message() == tonic::TimeoutExpired(()).to_string() {
         Status::deadline_exceeded("context deadline exceeded")
     } else if rpc_error::is_connection_error(&status) {
@@ -248,7 +248,7 @@ pub fn for_client(status: Status) -> Status {
 }
 
 /// Reads a stream that must consist of one message.
-pub async fn only_message(mut messages: Streaming<Bytes>) -> Result<Bytes, Status> {
+pub(crate) async fn only_message(mut messages: Streaming<Bytes>) -> Result<Bytes, Status> {
     match (messages.message().await?, messages.message().await?) {
         (Some(message), None) => Ok(message),
         _ => Err(Status::internal("expected exactly one message")),

@@ -9,19 +9,19 @@ use tonic::{
     metadata::MetadataMap,
 };
 
-pub const RANGE: &str = "/etcdserverpb.KV/Range";
-pub const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
+pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
+pub(crate) const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
 /// Metadata that may identify a user.
 const CREDENTIALS: [&str; 2] = ["token", "authorization"];
 /// Metadata with which a call fails while the member has no leader.
-pub const REQUIRE_LEADER: &str = "hasleader";
+pub(crate) const REQUIRE_LEADER: &str = "hasleader";
 
 /// The responses of a call.
-pub type Responses = BoxStream<'static, Result<Bytes, Status>>;
+pub(crate) type Responses = BoxStream<'static, Result<Bytes, Status>>;
 
 /// A call without its messages.
 #[derive(Clone)]
-pub struct Call {
+pub(crate) struct Call {
     /// `/package.Service/Method`.
     pub path: String,
     pub metadata: MetadataMap,
@@ -29,37 +29,37 @@ pub struct Call {
 
 /// The metadata that can change a response. Calls share responses only if it is equal.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct CallerMetadata([Option<Vec<u8>>; 3]);
+pub(crate) struct CallerMetadata([Option<Vec<u8>>; 3]);
 
 impl Call {
     /// Creates a call of the proxy itself.
-    pub fn new(path: &str) -> Self {
+    pub(crate) fn new(path: &str) -> Self {
         Self { path: path.to_owned(), metadata: MetadataMap::new() }
     }
 
     /// Returns the method's name, which is unique among etcd's services.
-    pub fn method(&self) -> &str {
+    pub(crate) fn method(&self) -> &str {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 
-    pub fn caller(&self) -> CallerMetadata {
+    pub(crate) fn caller(&self) -> CallerMetadata {
         CallerMetadata(
             [CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER].map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())),
         )
     }
 }
 
-pub fn encode(message: &impl Message) -> Bytes {
+pub(crate) fn encode(message: &impl Message) -> Bytes {
     message.encode_to_vec().into()
 }
 
-pub fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status> {
+pub(crate) fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status> {
     M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// A codec that leaves messages as they are.
 #[derive(Clone, Copy)]
-pub struct Unchanged;
+pub(crate) struct Unchanged;
 
 impl Codec for Unchanged {
     type Encode = Bytes;

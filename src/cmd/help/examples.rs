@@ -10,7 +10,7 @@ const TITLE: &str = "Examples:";
 const FIRST_STEPS: [&str; 4] = ["quorate serve", "quorate put /app/colour blue", "quorate tree /app", "quorate shell"];
 
 /// Adds the examples to a command and its subcommands. `path` is the text that runs the command.
-pub fn with_examples(command: Command, path: &str) -> Command {
+pub(crate) fn with_examples(command: Command, path: &str) -> Command {
     let command = command.mut_subcommands(|sub| {
         let path = format!("{path} {}", sub.get_name());
         with_examples(sub, &path)
@@ -32,7 +32,7 @@ pub fn with_examples(command: Command, path: &str) -> Command {
 }
 
 /// The text at the end of a command's long help.
-pub fn closing_text(command: &Command) -> String {
+pub(crate) fn closing_text(command: &Command) -> String {
     command.get_after_long_help().or(command.get_after_help()).map(ToString::to_string).unwrap_or_default()
 }
 

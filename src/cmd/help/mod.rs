@@ -4,18 +4,18 @@
 //! of it to `docs/cli.md`.
 
 mod examples;
-pub mod reference;
+pub(crate) mod reference;
 mod topics;
 
-pub use examples::with_examples;
-pub use topics::{SCRIPTING, TOPICS};
+pub(crate) use examples::with_examples;
+pub(crate) use topics::{SCRIPTING, TOPICS};
 
 use super::support::{args::command_line, error::CliError, output, personality::Personality};
 use clap::Command;
 
 /// Prints the help of the command at `path` below `root`. `is_client` says whether that command takes
 /// the global flags.
-pub fn print(
+pub(crate) fn print(
     mut root: Command,
     is_client: bool,
     personality: Personality,

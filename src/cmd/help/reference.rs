@@ -4,7 +4,7 @@ use super::{examples::closing_text, topics::TOPICS};
 use clap::{Arg, Command};
 
 /// Returns the page. `root` must have been built.
-pub fn markdown(root: &Command) -> String {
+pub(crate) fn markdown(root: &Command) -> String {
     let mut page = String::from("# The command line\n\n`cargo run -- generate all .` writes this page from the help texts.\n\n");
     for title in
         TOPICS.iter().filter_map(|(_, text)| text.lines().next()?.strip_prefix("# ")).chain(["Global options", "Commands"])

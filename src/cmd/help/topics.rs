@@ -1,7 +1,7 @@
 //! The texts of `quorate help TOPIC`.
 
 /// The names and texts of the topics. The texts are Markdown that reads well as plain text.
-pub const TOPICS: [(&str, &str); 6] = [
+pub(crate) const TOPICS: [(&str, &str); 6] = [
     ("connecting", include_str!("connecting.md")),
     ("output", include_str!("output.md")),
     ("keys", include_str!("keys.md")),
@@ -10,4 +10,4 @@ pub const TOPICS: [(&str, &str); 6] = [
     ("install", include_str!("install.md")),
 ];
 /// The language of the shell.
-pub const SCRIPTING: &str = include_str!("scripting.md");
+pub(crate) const SCRIPTING: &str = include_str!("scripting.md");

@@ -7,14 +7,14 @@ use std::ffi::OsString;
 /// Grant a lease
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease grant <ttl>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Time to live, in seconds
     #[arg(value_name = "TTL", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [ttl] = &self.args[..] else { return Err(CliError::bad_args("lease grant command needs TTL argument")) };
         let ttl = parse_int(&key::text(ttl), 10).map_err(|error| CliError::bad_args(format!("bad TTL ({error})")))?;
         let session = context.session()?;

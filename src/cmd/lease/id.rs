@@ -4,6 +4,6 @@ use crate::cmd::support::{error::CliError, gotext::parse_int, key};
 use std::ffi::OsStr;
 
 /// Parses a lease id in hexadecimal.
-pub fn lease_id(arg: &OsStr) -> Result<i64, CliError> {
+pub(crate) fn lease_id(arg: &OsStr) -> Result<i64, CliError> {
     parse_int(&key::text(arg), 16).map_err(|error| CliError::bad_args(format!("bad lease ID arg ({error}), expecting ID in Hex")))
 }

@@ -15,7 +15,7 @@ use std::ffi::OsString;
 /// Keep a lease alive
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease keep-alive [options] <leaseID>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Lease, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
@@ -26,7 +26,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [id] = &self.args[..] else {
             return Err(CliError::bad_args("lease keep-alive command needs lease ID as argument"));
         };

@@ -12,13 +12,13 @@ use quorate_proto::etcdserverpb::LeaseLeasesRequest;
 /// List all leases
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease list")]
-pub struct Args {
+pub(crate) struct Args {
     #[command(flatten)]
     unused: UnusedArgs,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
         let rpc = session.client.call(Retry::Idempotent, LeaseLeasesRequest {}, async |connection, request| {
             connection.lease().lease_leases(request).await

@@ -7,13 +7,13 @@ mod list;
 mod revoke;
 mod timetolive;
 
-pub use super::support::lease_renewal::renew_until_expired;
+pub(crate) use super::support::lease_renewal::renew_until_expired;
 
 use super::support::{context::Context, error::CliError};
 
 /// Grant, renew, list and revoke leases
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     Grant(grant::Args),
     Revoke(revoke::Args),
     Timetolive(timetolive::Args),
@@ -22,7 +22,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Grant(args) => args.run(context).await,
             Self::Revoke(args) => args.run(context).await,

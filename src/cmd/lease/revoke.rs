@@ -8,14 +8,14 @@ use std::ffi::OsString;
 /// Revoke a lease, which deletes the keys attached to it
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease revoke <leaseID>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Lease, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [id] = &self.args[..] else { return Err(CliError::bad_args("lease revoke command needs 1 argument")) };
         let id = lease_id(id)?;
         let session = context.session()?;

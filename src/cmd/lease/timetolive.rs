@@ -13,7 +13,7 @@ use std::ffi::OsString;
 /// Print the remaining time to live of a lease
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease timetolive <leaseID> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Lease, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
@@ -24,7 +24,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [id] = &self.args[..] else {
             return Err(CliError::bad_args("lease timetolive command needs lease ID as argument"));
         };

@@ -25,7 +25,7 @@ const GUIDED: &str = "With --wait, the member is added as a learner, which has n
 /// Add a member to the cluster
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member add <memberName> [options]", after_long_help = GUIDED)]
-pub struct Args {
+pub(crate) struct Args {
     /// Name that the member will be started with
     #[arg(value_name = "NAME", num_args = 0..)]
     args: Vec<OsString>,
@@ -52,7 +52,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let name = name(&self.args)?;
         let urls = peer_urls(&self.peer_urls)?;
         if self.wait {
@@ -113,7 +113,7 @@ fn name(args: &[OsString]) -> Result<String, CliError> {
 }
 
 /// A member to add, with its peer URLs sorted for comparisons.
-pub fn new_member(name: String, mut peer_urls: Vec<String>, votes: bool) -> NewMember {
+pub(crate) fn new_member(name: String, mut peer_urls: Vec<String>, votes: bool) -> NewMember {
     peer_urls.sort();
     peer_urls.dedup();
     NewMember { name, peer_urls, votes }

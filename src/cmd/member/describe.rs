@@ -12,7 +12,7 @@ use crate::cmd::support::{
 const STEPS_MAX: usize = 32;
 
 /// Name and id of a member.
-pub fn who(view: &View, goal: &Goal, id: u64) -> String {
+pub(crate) fn who(view: &View, goal: &Goal, id: u64) -> String {
     match (view.get(id), new_member(goal)) {
         (Some(member), Some(new)) if member.peer_urls == new.peer_urls && member.id == UNASSIGNED_ID => new.name.clone(),
         (Some(member), Some(new)) if !member.is_started() && member.peer_urls == new.peer_urls => {
@@ -24,7 +24,7 @@ pub fn who(view: &View, goal: &Goal, id: u64) -> String {
 }
 
 /// The member that a goal adds.
-pub fn new_member(goal: &Goal) -> Option<&NewMember> {
+pub(crate) fn new_member(goal: &Goal) -> Option<&NewMember> {
     match goal {
         Goal::Add(new) | Goal::Replace { new, .. } => Some(new),
         Goal::Remove { .. } => None,
@@ -32,12 +32,12 @@ pub fn new_member(goal: &Goal) -> Option<&NewMember> {
 }
 
 /// The votes in the form for output.
-pub fn votes(tally: VoteCount) -> Votes {
+pub(crate) fn votes(tally: VoteCount) -> Votes {
     Votes { voters: tally.voters, quorum: tally.quorum(), healthy: tally.healthy }
 }
 
 /// `voters 3 → 4, quorum 2 → 3, healthy 3 → 4`.
-pub fn change(before: VoteCount, after: VoteCount) -> String {
+pub(crate) fn change(before: VoteCount, after: VoteCount) -> String {
     format!(
         "voters {} → {}, quorum {} → {}, healthy {} → {}",
         before.voters,
@@ -50,7 +50,7 @@ pub fn change(before: VoteCount, after: VoteCount) -> String {
 }
 
 /// Describes a step in the imperative. For waits, it says what is waited for.
-pub fn step(view: &View, goal: &Goal, step: Step) -> String {
+pub(crate) fn step(view: &View, goal: &Goal, step: Step) -> String {
     let who = |id| who(view, goal, id);
     let because = |id| view.get(id).and_then(|member| view.problem(member)).map(|why| format!(": {why}")).unwrap_or_default();
     match step {
@@ -82,7 +82,7 @@ pub fn step(view: &View, goal: &Goal, step: Step) -> String {
 
 /// All steps to the goal, assuming that each succeeds. If they lead to a refusal, it is returned
 /// too.
-pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) {
+pub(crate) fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) {
     let mut steps = Vec::new();
     let mut view = view.clone();
     for _ in 0..STEPS_MAX {
@@ -132,7 +132,7 @@ fn name(step: Step) -> &'static str {
 }
 
 /// The unhealthy voters, each with the reason.
-pub fn unhealthy(view: &View) -> Vec<String> {
+pub(crate) fn unhealthy(view: &View) -> Vec<String> {
     let voters = view.voters().filter_map(|voter: &MemberView| Some(format!("{} ({})", voter.title(), view.problem(voter)?)));
     voters.collect()
 }

@@ -14,7 +14,7 @@ use tonic::Code;
 
 /// How to continue after a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailureKind {
+pub(crate) enum FailureKind {
     /// It may succeed later, or it may have taken effect: check the status again.
     Transient,
     /// The cluster has changed since its status was fetched: check the status once more.
@@ -53,7 +53,7 @@ const STALE_VIEW: [&str; 4] = [
 ];
 
 /// Classifies the failure of a request.
-pub fn classify(error: &RpcError) -> FailureKind {
+pub(crate) fn classify(error: &RpcError) -> FailureKind {
     let (RpcError::Status(status) | RpcError::Login(status)) = error else { return FailureKind::Transient };
     let message = status.message();
     if TRANSIENT.contains(&message) || message == "etcdserver: rpc not supported for learner" {
@@ -70,7 +70,7 @@ pub fn classify(error: &RpcError) -> FailureKind {
 }
 
 /// Explains a refusal by a server, with a remedy.
-pub fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliError {
+pub(crate) fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliError {
     let message = match &error {
         RpcError::Status(status) | RpcError::Login(status) => status.message().to_owned(),
         RpcError::Deadline { .. } => String::new(),
@@ -94,7 +94,7 @@ pub fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliErr
 }
 
 /// Explains a refusal of the plan, with a remedy.
-pub fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
+pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
     let cli = CliError::new(Kind::General, refusal.to_string());
     match refusal {
         Obstacle::QuorumLost { .. } => {

@@ -45,7 +45,7 @@ const UNHEALTHY_FOR_SECS: u64 = 15;
 
 /// Options of a guided change.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub(crate) struct Options {
     /// Print the steps without executing them.
     pub dry_run: bool,
     /// Time limit for the whole change, waits included.
@@ -61,7 +61,7 @@ pub struct Options {
 /// # Errors
 /// Refusals of `make`, of the plan or of the server, and the timeout: exit code 1. Interruption by
 /// a signal: 5.
-pub async fn run(
+pub(crate) async fn run(
     context: &Context,
     options: Options,
     make: impl FnOnce(&ClusterStatus) -> Result<Goal, CliError>,
@@ -95,7 +95,7 @@ pub async fn run(
 
 /// Fetches the first status of a command. It must be confirmed by a quorum, because nothing can be
 /// changed without one.
-pub async fn first_status(collector: &mut StatusCollector) -> Result<ClusterStatus, CliError> {
+pub(crate) async fn first_status(collector: &mut StatusCollector) -> Result<ClusterStatus, CliError> {
     match collector.fetch(true).await {
         Ok(cluster) => Ok(cluster),
         Err(error) => {
@@ -111,7 +111,7 @@ pub async fn first_status(collector: &mut StatusCollector) -> Result<ClusterStat
 }
 
 /// Refuses formats that cannot print the results, before anything is changed.
-pub fn check_format(format: Format, dry_run: bool) -> Result<(), CliError> {
+pub(crate) fn check_format(format: Format, dry_run: bool) -> Result<(), CliError> {
     let name = match format {
         Format::Simple | Format::Json => return Ok(()),
         Format::Protobuf if !dry_run => return Ok(()),

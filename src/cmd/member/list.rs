@@ -22,7 +22,7 @@ const DETAILED: &str = "With --detail every member is asked at its own address, 
 /// In the output format simple: id, status, name, peer URLs, client URLs, is learner.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member list [options]", after_long_help = DETAILED)]
-pub struct Args {
+pub(crate) struct Args {
     /// Linearizable (l) or serializable (s)
     #[arg(long, value_name = "LEVEL", default_value = "l")]
     consistency: String,
@@ -36,7 +36,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let linearizable = !serializable(&self.consistency)?;
         if self.detail {
             return detail(context, linearizable).await;

@@ -35,7 +35,7 @@ use id::unknown_id;
 
 /// List and change the members of the cluster
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     Add(add::Args),
     Replace(replace::Args),
     Repair(repair::Args),
@@ -46,7 +46,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Add(args) => args.run(context).await,
             Self::Replace(args) => args.run(context).await,
@@ -63,7 +63,7 @@ impl Verb {
 ///
 /// # Errors
 /// The cluster does not respond, or that member cannot lead.
-pub async fn move_leader_plan(context: &Context, to: u64) -> Result<PlanStep, CliError> {
+pub(crate) async fn move_leader_plan(context: &Context, to: u64) -> Result<PlanStep, CliError> {
     guided::check_format(context.output()?.format(), true)?;
     let view = guided::first_status(&mut super::support::cluster::status::StatusCollector::new(context)?).await?.view;
     let Some(member) = view.get(to) else { return Err(unknown_id(to)) };

@@ -8,7 +8,7 @@ use quorate_core::config::parse_url;
 ///
 /// # Errors
 /// An empty list: exit code 128. A malformed URL: 1.
-pub fn peer_urls(list: &str) -> Result<Vec<String>, CliError> {
+pub(crate) fn peer_urls(list: &str) -> Result<Vec<String>, CliError> {
     if list.is_empty() {
         return Err(CliError::bad_args("member peer urls not provided").hint("Give --peer-urls=http://host:2380"));
     }

@@ -26,17 +26,17 @@ use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, View,
 
 /// A learner is promoted when it lags by at most this many entries. The leader keeps as many for
 /// members that lag, so that no snapshot is needed. Source: etcd's catch-up entries.
-pub const CATCH_UP_LAG_MAX: u64 = 5000;
+pub(crate) const CATCH_UP_LAG_MAX: u64 = 5000;
 /// Failed checks in a row after which a member counts as down. One lost response must not decide
 /// the order of the steps.
-pub const DOWN_AFTER_CHECKS: u32 = 3;
+pub(crate) const DOWN_AFTER_CHECKS: u32 = 3;
 /// The id in a plan for a member that has not been added yet. Ids are hashes, so no member will
 /// have it.
-pub const UNASSIGNED_ID: u64 = u64::MAX;
+pub(crate) const UNASSIGNED_ID: u64 = u64::MAX;
 
 /// A member to add.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NewMember {
+pub(crate) struct NewMember {
     pub name: String,
     /// In ascending order.
     pub peer_urls: Vec<String>,
@@ -46,7 +46,7 @@ pub struct NewMember {
 
 /// The membership that is wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Goal {
+pub(crate) enum Goal {
     Add(NewMember),
     Remove {
         id: u64,
@@ -62,7 +62,7 @@ pub enum Goal {
 
 /// The next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     AddLearner,
     /// Wait for the first start of a member that was added.
     AwaitStart(u64),
@@ -90,7 +90,7 @@ pub enum Step {
 
 /// Why a goal cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Obstacle {
+pub(crate) enum Obstacle {
     /// The remaining members would have no quorum.
     #[error("removing {who} would lose the quorum: now {before}; then {after}")]
     QuorumLost { who: String, before: VoteCount, after: VoteCount },
@@ -124,7 +124,7 @@ pub enum Obstacle {
 /// # Errors
 /// [`Obstacle::UnknownOld`] otherwise: `old` is most likely a mistake. As [`plan`] if another member
 /// has the new member's name or peer URLs.
-pub fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, Obstacle> {
+pub(crate) fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, Obstacle> {
     if find_new_member(view, &new, None)?.is_some() || was_removed {
         return Ok(Goal::Add(new));
     }
@@ -136,7 +136,7 @@ pub fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: b
 ///
 /// # Errors
 /// [`Obstacle`], before any unsafe step.
-pub fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Obstacle> {
+pub(crate) fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Obstacle> {
     match goal {
         Goal::Add(new) => match find_new_member(view, new, None)? {
             None => Ok(Step::AddLearner),
@@ -268,7 +268,7 @@ fn removal(view: &View, member: &MemberView, even_if_quorum_is_lost: bool, may_m
 
 /// The cluster after a successful step. Dry runs continue from it, and a run uses it to detect the
 /// last step.
-pub fn after(view: &View, goal: &Goal, step: Step) -> View {
+pub(crate) fn after(view: &View, goal: &Goal, step: Step) -> View {
     let mut view = view.clone();
     let healthy = MemberStatus {
         leader: view.leader().unwrap_or_default(),

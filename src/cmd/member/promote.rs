@@ -15,7 +15,7 @@ use std::ffi::OsString;
 /// Promote a learner to a voting member
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member promote <memberID>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Member, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
@@ -26,7 +26,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let id = member_id(&self.args)?;
         if self.dry_run {
             return describe(context, id).await;

@@ -31,7 +31,7 @@ const GUIDED: &str = "Shows the quorum before and after the removal. A removal t
 /// Remove a member from the cluster
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member remove <memberID> [options]", after_long_help = GUIDED)]
-pub struct Args {
+pub(crate) struct Args {
     /// Member, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
@@ -50,7 +50,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if context.personality == Personality::Etcdctl {
             return plain(context, member_id(&self.args)?).await;
         }

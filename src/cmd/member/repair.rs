@@ -22,7 +22,7 @@ const WAIT_MAX: Duration = Duration::from_secs(1800);
 ///
 /// The member keeps its id. Its process must run, and the other members must be a quorum.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Name of the member, or its id in hexadecimal
     member: String,
     /// Return when the repair is requested
@@ -31,7 +31,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let mut collector = StatusCollector::new(context)?;
         let view = guided::first_status(&mut collector).await?.view;
         let name = &self.member;

@@ -29,7 +29,7 @@ use std::{ffi::OsString, time::Duration};
 /// interrupted there after the removal, the error says how to continue.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member replace <old member ID or name> <new name> --peer-urls=<list> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Old member, by its id in hexadecimal or its name, and the name of the new one
     #[arg(value_name = "MEMBER", num_args = 0..)]
     args: Vec<OsString>,
@@ -48,7 +48,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [old, name] = &self.args[..] else {
             return Err(CliError::bad_args("replace needs the old member and the name of the new one"));
         };

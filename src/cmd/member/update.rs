@@ -15,7 +15,7 @@ use std::ffi::OsString;
 /// Change the peer URLs of a member
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member update <memberID> [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Member, in hexadecimal
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let id = member_id(&self.args)?;
         let urls = peer_urls(&self.peer_urls)?;
         if self.dry_run {

@@ -23,7 +23,7 @@ use quorate_core::offline::{
 /// For a cluster of several members, run this once for each of them, with the same PATH and the same --initial-cluster.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate export [options] [path]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Data directory of a member, or a snapshot; without it, --endpoints names a running member
     #[arg(value_name = "PATH", num_args = 0..)]
     args: Vec<OsString>,
@@ -37,7 +37,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (cluster, data_dir) = (self.member.cluster()?, self.member.data_dir());
         // Removed with the snapshot when the command ends.
         let scratch;

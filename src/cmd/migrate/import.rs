@@ -16,7 +16,7 @@ use quorate_core::offline::{backup::Source, recovery::DataPaths};
 /// For a cluster of several members, run this once for each of them, with copies of the same directory and the same --initial-cluster.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate import [options] <path>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Data directory of an etcd member, or a snapshot
     #[arg(value_name = "PATH", num_args = 0..)]
     args: Vec<OsString>,
@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("migrate import", &self.args)?;
         self.target.fill(
             output,

@@ -8,14 +8,14 @@ use super::support::{context::Context, error::CliError};
 
 /// Move the data of an etcd cluster to quorate, or back
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     Import(import::Args),
     Export(export::Args),
     Live(Box<live::Args>),
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Import(args) => args.run(&context.output()?),
             Self::Export(args) => args.run(context).await,

@@ -28,7 +28,7 @@ use quorate_core::{
 /// again. A complete directory is kept. For a cluster of several members, run this command for each
 /// member, with a copy of the same source and the same --initial-cluster.
 #[derive(clap::Args, Debug)]
-pub struct Args {
+pub(crate) struct Args {
     /// Data directory to recover from; its member must be stopped
     #[arg(long, value_name = "DIR")]
     from: PathBuf,
@@ -80,7 +80,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let (dry_run, format, layout) = (self.dry_run, self.write_out, self.output);
         let wanted = self.wanted()?;
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;

@@ -6,7 +6,7 @@ use super::text::{apply_command, serve_made};
 use quorate_core::offline::recovery::{Facts, Plan, Rebuild, Rebuilt};
 
 /// The result of `recover plan`.
-pub fn plan(plan: &Plan) -> Value {
+pub(crate) fn plan(plan: &Plan) -> Value {
     let directories: Vec<Value> = plan
         .found
         .iter()
@@ -40,7 +40,7 @@ pub fn plan(plan: &Plan) -> Value {
 }
 
 /// The result of `recover apply`.
-pub fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Value {
+pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Value {
     json!({
         "from": facts_of(&rebuilt.facts),
         "dataDir": wanted.to.data_dir,

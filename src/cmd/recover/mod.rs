@@ -42,7 +42,7 @@ use super::support::error::CliError;
 /// If you use the flag, remove it after the first start. Otherwise the next start removes the members that joined since.
 #[derive(Parser, Debug)]
 #[command(name = "recover", subcommand_required = true, arg_required_else_help = true, disable_help_subcommand = true)]
-pub struct Cli {
+pub(crate) struct Cli {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -56,7 +56,7 @@ enum Verb {
 impl Cli {
     /// # Errors
     /// Those of the subcommand.
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         match self.verb {
             Verb::Plan(args) => args.run(),
             Verb::Apply(args) => args.run(),

@@ -21,7 +21,7 @@ use quorate_core::offline::recovery::{self, DataPaths};
 /// quorum is lost and a directory is usable. It is 3 if the quorum is not lost, and 1 if no
 /// directory is usable.
 #[derive(clap::Args, Debug)]
-pub struct Args {
+pub(crate) struct Args {
     /// Data directories of stopped members, or copies of them
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
@@ -40,7 +40,7 @@ pub struct Args {
 const NOT_LOST: u8 = 3;
 
 impl Args {
-    pub fn run(self) -> Result<ExitCode, CliError> {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         if !self.wal_dir.is_empty() && self.wal_dir.len() != self.dirs.len() {
             return Err(CliError::bad_args("--wal-dir must be given for each data directory, in the same order"));
         }

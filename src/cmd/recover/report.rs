@@ -9,16 +9,16 @@ use quorate_core::offline::recovery::RecoveryError;
 
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub(crate) enum Format {
     Simple,
     Json,
 }
 
 /// The texts of these errors include their causes.
-pub fn failure(error: RecoveryError) -> CliError {
+pub(crate) fn failure(error: RecoveryError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }
 
-pub fn print(text: &str) -> Result<(), CliError> {
+pub(crate) fn print(text: &str) -> Result<(), CliError> {
     output::line(text.trim_end())
 }

@@ -8,7 +8,7 @@ use quorate_core::{
 };
 
 /// The result of `recover plan`, with the next commands.
-pub fn plan(plan: &Plan) -> String {
+pub(crate) fn plan(plan: &Plan) -> String {
     let mut text = String::new();
     for (at, found) in plan.found.iter().enumerate() {
         let best = if plan.best == Some(at) { "  <- has the newest data" } else { "" };
@@ -40,7 +40,7 @@ pub fn plan(plan: &Plan) -> String {
 }
 
 /// The result of `recover apply`, with the next commands.
-pub fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> String {
+pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> String {
     let mut text = facts_of(&rebuilt.facts);
     text.insert_str(0, &format!("{}\n", wanted.from.data_dir.display()));
     let what = match (dry_run, rebuilt.already) {
@@ -174,7 +174,7 @@ fn recovered_place(from: &DataPaths) -> DataPaths {
 }
 
 /// The command that recovers from `place`.
-pub fn apply_command(place: &DataPaths, facts: &Facts) -> String {
+pub(crate) fn apply_command(place: &DataPaths, facts: &Facts) -> String {
     let (name, urls) = name_and_urls(facts);
     apply_words(place, &name, &urls)
 }
@@ -194,7 +194,7 @@ fn apply_words(place: &DataPaths, name: &str, urls: &str) -> String {
 }
 
 /// The command that starts the new member.
-pub fn serve_made(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
+pub(crate) fn serve_made(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
     let urls_of = |member: &InitialMember| list_of(&member.name, &member.peer_urls.join(","));
     let list: Vec<String> = wanted.initial_cluster.iter().map(urls_of).collect();
     serve_command(&wanted.to, &wanted.name, &wanted.advertise_peer_urls.join(","), &list.join(","), &rebuilt.token)

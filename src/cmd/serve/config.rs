@@ -42,7 +42,7 @@ const JOURNAL: &str = "systemd/journal";
 
 /// The configuration of the log. It is made first, so that all other errors reach the right
 /// outputs.
-pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
+pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
     let mut outputs: Vec<LogOutput> = Vec::new();
     for name in settings.get(flags::LOG_OUTPUTS) {
         let output = match name.as_str() {
@@ -71,7 +71,7 @@ pub fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
 
 /// Checks all other settings and makes the server's configuration. `warnings` must be logged, even
 /// after an error.
-pub fn server_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<ServerConfig, ConfigError> {
+pub(crate) fn server_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<ServerConfig, ConfigError> {
     refuse_leftover(settings)?;
     refuse_unbuilt(settings, warnings)?;
     let mut server = config_without_tls(settings, warnings)?;

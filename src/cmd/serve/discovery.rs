@@ -19,7 +19,7 @@ use quorate_core::{
 
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum DiscoveryFlagError {
+pub(crate) enum DiscoveryFlagError {
     #[error("--{first} and --{second} both define the initial members; give one of them")]
     TwoWays { first: &'static str, second: &'static str },
     #[error("--{given} needs --{missing} too")]
@@ -37,7 +37,7 @@ pub enum DiscoveryFlagError {
 }
 
 /// The source of the initial member list.
-pub fn cluster_source(settings: &Settings) -> Result<ClusterSource, DiscoveryFlagError> {
+pub(crate) fn cluster_source(settings: &Settings) -> Result<ClusterSource, DiscoveryFlagError> {
     let (domain, service_name) = (settings.get(flags::DISCOVERY_SRV), settings.get(flags::DISCOVERY_SRV_NAME));
     let (token, endpoints) = (settings.get(flags::DISCOVERY_TOKEN), settings.get(flags::DISCOVERY_ENDPOINTS));
     // Tools pass the default of this flag explicitly, so it does not count as given.

@@ -18,7 +18,10 @@ use super::{
 ///
 /// # Errors
 /// [`ConfigError::GivenTwice`], or [`ConfigError::Environment`] for a malformed value.
-pub fn apply(settings: &mut Settings, variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<String>, ConfigError> {
+pub(crate) fn apply(
+    settings: &mut Settings,
+    variables: impl Iterator<Item = (OsString, OsString)>,
+) -> Result<Vec<String>, ConfigError> {
     let mut variables: Vec<(String, OsString)> = variables
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
         .filter(|(name, value)| name.starts_with("ETCD_") && !value.is_empty())

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// An error in the configuration: one log line, and exit code 1.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum ConfigError {
+pub(crate) enum ConfigError {
     #[error("--{flag} and the environment variable {variable} are both set; remove one of them")]
     GivenTwice { flag: &'static str, variable: String },
     #[error("invalid value \"{value}\" for {variable}: {expected}")]

@@ -24,7 +24,7 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 /// # Errors
 /// [`ConfigError::File`] if it can't be read or is no mapping, [`ConfigError::FileValue`] for a
 /// malformed value.
-pub fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
+pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
     let failed = |why: String| ConfigError::File { path: path.to_owned(), why };
     let length = std::fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
     if length > FILE_BYTES_MAX {

@@ -18,7 +18,7 @@ macro_rules! flags {
     })*) => {
         $($(
             #[doc = $help]
-            pub const $constant: &super::flag::TypedFlag<$type> = &{
+            pub(crate) const $constant: &super::flag::TypedFlag<$type> = &{
                 const NAME: [u8; stringify!($constant).len()] = super::flag::kebab_case(stringify!($constant));
                 let Ok(name) = str::from_utf8(&NAME) else { panic!("the name of a flag is ASCII") };
                 let flag = Flag::new(name, <$type as super::flag::FlagType>::SYNTAX, $default, $help);
@@ -27,19 +27,19 @@ macro_rules! flags {
         )*)*
 
         /// The flags in the order of the help text.
-        pub static SECTIONS: &[Section] = &[$(Section { title: $title, flags: &[$(&$constant.0),*] }),*];
+        pub(crate) static SECTIONS: &[Section] = &[$(Section { title: $title, flags: &[$(&$constant.0),*] }),*];
     };
 }
 pub(crate) use flags;
 
 /// The flags under one heading of the help text.
-pub struct Section {
+pub(crate) struct Section {
     pub title: &'static str,
     pub flags: &'static [&'static Flag],
 }
 
 /// A flag whose value is read as a `T`.
-pub struct TypedFlag<T>(pub Flag, pub PhantomData<T>);
+pub(crate) struct TypedFlag<T>(pub Flag, pub PhantomData<T>);
 
 impl<T> Deref for TypedFlag<T> {
     type Target = Flag;
@@ -51,7 +51,7 @@ impl<T> Deref for TypedFlag<T> {
 
 /// A flag of any type.
 #[derive(Clone, Copy, Debug)]
-pub struct Flag {
+pub(crate) struct Flag {
     pub name: &'static str,
     pub syntax: Syntax,
     /// In the syntax of the flag.
@@ -66,7 +66,7 @@ pub struct Flag {
 
 /// Whether a flag works here.
 #[derive(Clone, Copy, Debug)]
-pub enum Support {
+pub(crate) enum Support {
     /// It works.
     Built,
     /// Accepted and checked, but without effect on this server, for this reason.
@@ -77,7 +77,7 @@ pub enum Support {
 
 /// The syntax of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Syntax {
+pub(crate) enum Syntax {
     /// `--flag`, `--flag=true`, `--flag=false`.
     Bool,
     /// An integer in `[min, max]`.
@@ -100,7 +100,7 @@ pub enum Syntax {
 
 /// A checked value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Value {
+pub(crate) enum Value {
     Bool(bool),
     Number(i128),
     /// In nanoseconds, as in Go.
@@ -110,12 +110,12 @@ pub enum Value {
 }
 
 /// Words or URLs that were separated by commas.
-pub type List = Vec<String>;
+pub(crate) type List = Vec<String>;
 /// A path, or `None` if the flag is empty.
-pub type OptionalPath = Option<PathBuf>;
+pub(crate) type OptionalPath = Option<PathBuf>;
 
 /// A type that a flag can have.
-pub trait FlagType {
+pub(crate) trait FlagType {
     const SYNTAX: Syntax;
 
     /// Converts a value that [`Self::SYNTAX`] has parsed.
@@ -150,7 +150,7 @@ flag_types! {
 
 impl Syntax {
     /// Whether the flag needs no value: the next argument is never its value.
-    pub fn is_bare(self) -> bool {
+    pub(crate) fn is_bare(self) -> bool {
         matches!(self, Syntax::Bool | Syntax::Anything)
     }
 
@@ -158,7 +158,7 @@ impl Syntax {
     ///
     /// # Errors
     /// What was expected instead, for the end of the error message.
-    pub fn parse(self, text: &str) -> Result<Value, String> {
+    pub(crate) fn parse(self, text: &str) -> Result<Value, String> {
         match self {
             Syntax::Bool => parse_bool(text).map(Value::Bool).map_err(|_| "expected true or false".to_owned()),
             Syntax::Number { min, max } => parse_int(text, 0)
@@ -182,7 +182,7 @@ impl Syntax {
     }
 
     /// The placeholder of the value in the help text. Empty if no value is needed.
-    pub fn placeholder(self) -> &'static str {
+    pub(crate) fn placeholder(self) -> &'static str {
         match self {
             Syntax::Bool | Syntax::Anything => "",
             Syntax::Number { .. } => "NUMBER",
@@ -198,24 +198,24 @@ impl Syntax {
 // These methods run at compile time, so a failed assertion is a compile error.
 impl Flag {
     /// Defines a flag that works and has the same name in the configuration file.
-    pub const fn new(name: &'static str, syntax: Syntax, default: &'static str, help: &'static str) -> Self {
+    pub(crate) const fn new(name: &'static str, syntax: Syntax, default: &'static str, help: &'static str) -> Self {
         Self { name, syntax, default, file_key: Some(name), support: Support::Built, is_deprecated: false, help }
     }
 
     /// Accepts only these words.
-    pub const fn one_of(self, words: &'static [&'static str]) -> Self {
+    pub(crate) const fn one_of(self, words: &'static [&'static str]) -> Self {
         assert!(matches!(self.syntax, Syntax::Text), "one_of needs the type String");
         Self { syntax: Syntax::Choice(words), ..self }
     }
 
     /// Accepts only URLs.
-    pub const fn urls(self) -> Self {
+    pub(crate) const fn urls(self) -> Self {
         assert!(matches!(self.syntax, Syntax::List), "urls needs the type List");
         Self { syntax: Syntax::Urls, ..self }
     }
 
     /// Accepts only numbers up to `limit`.
-    pub const fn at_most(self, limit: i128) -> Self {
+    pub(crate) const fn at_most(self, limit: i128) -> Self {
         match self.syntax {
             Syntax::Number { min, max } if limit <= max => Self { syntax: Syntax::Number { min, max: limit }, ..self },
             _ => panic!("at_most needs an integer type that can hold the limit"),
@@ -223,43 +223,43 @@ impl Flag {
     }
 
     /// Sets the key in the configuration file.
-    pub const fn file_key(self, key: &'static str) -> Self {
+    pub(crate) const fn file_key(self, key: &'static str) -> Self {
         Self { file_key: Some(key), ..self }
     }
 
     /// Leaves the flag out of the configuration file.
-    pub const fn not_in_file(self) -> Self {
+    pub(crate) const fn not_in_file(self) -> Self {
         Self { file_key: None, ..self }
     }
 
     /// Accepts the flag, but warns that it has no effect.
-    pub const fn no_effect(self, why: &'static str) -> Self {
+    pub(crate) const fn no_effect(self, why: &'static str) -> Self {
         Self { support: Support::NoEffect(why), ..self }
     }
 
     /// Refuses every value except the default.
-    pub const fn refused(self, why: &'static str) -> Self {
+    pub(crate) const fn refused(self, why: &'static str) -> Self {
         Self { support: Support::Refused(why), ..self }
     }
 
     /// Warns that the flag is deprecated whenever it is given.
-    pub const fn deprecated(self) -> Self {
+    pub(crate) const fn deprecated(self) -> Self {
         Self { is_deprecated: true, ..self }
     }
 
     /// The name of its environment variable.
-    pub fn env_name(&self) -> String {
+    pub(crate) fn env_name(&self) -> String {
         format!("ETCD_{}", self.name.replace('-', "_").to_ascii_uppercase())
     }
 
     /// The default as a value. A test parses all of them.
-    pub fn default_value(&self) -> Value {
+    pub(crate) fn default_value(&self) -> Value {
         self.syntax.parse(self.default).expect("every default in the table is of its flag's syntax")
     }
 }
 
 /// Converts `DATA_DIR` to `data-dir`.
-pub const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
+pub(crate) const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
     let (mut name, mut at) = ([0; N], 0);
     while at < N {
         let byte = constant.as_bytes()[at];

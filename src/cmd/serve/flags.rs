@@ -19,12 +19,12 @@ use std::time::Duration;
 use super::flag::{Flag, List, OptionalPath, Section, Syntax, flags};
 
 /// Returns all flags, first those in [`SECTIONS`].
-pub fn all() -> impl Iterator<Item = &'static Flag> {
+pub(crate) fn all() -> impl Iterator<Item = &'static Flag> {
     shown().chain(IGNORED)
 }
 
 /// Returns the flags that the help text shows.
-pub fn shown() -> impl Iterator<Item = &'static Flag> {
+pub(crate) fn shown() -> impl Iterator<Item = &'static Flag> {
     SECTIONS.iter().flat_map(|section| section.flags).copied()
 }
 
@@ -228,7 +228,7 @@ flags! {
 const IGNORED_BY_ETCD: &str = "etcd accepts and ignores it, and so does this server";
 
 /// Names that etcd accepts and ignores, with or without a value. They are not in the help text.
-pub const IGNORED: &[Flag] = &[
+pub(crate) const IGNORED: &[Flag] = &[
     ignored("cluster-active-size"),
     ignored("cluster-remove-delay"),
     ignored("cluster-sync-interval"),

@@ -29,7 +29,7 @@ const GATES: [(&str, Support); 11] = [
 
 /// The gates with an effect here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Gates {
+pub(crate) struct Gates {
     /// Whether the leader replicates the remaining time of leases. The default is on, unlike in
     /// etcd: without it, a change of leader would extend all leases.
     pub lease_checkpoint: bool,
@@ -40,7 +40,7 @@ pub struct Gates {
 }
 
 /// Parses `Name=true,Other=false`.
-pub fn parse(text: &str) -> Result<Gates, ConfigError> {
+pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
     let mut checkpoint = None;
     let mut persist = None;
     let mut initial_corrupt_check = false;

@@ -26,10 +26,10 @@ Examples:
 ";
 
 /// Printed after an error on the command line.
-pub const USAGE: &str = "Usage: quorate serve [FLAGS]; see quorate serve --help for all flags";
+pub(crate) const USAGE: &str = "Usage: quorate serve [FLAGS]; see quorate serve --help for all flags";
 
 /// The complete help text.
-pub fn text() -> String {
+pub(crate) fn text() -> String {
     let mut text = INTRODUCTION.to_owned();
     for section in flags::SECTIONS {
         writeln!(text, "\n{}:", section.title).expect("a String takes every write");
@@ -45,14 +45,14 @@ pub fn text() -> String {
 }
 
 /// The definition for clap, from which completions and the manual page are made.
-pub fn command() -> Command {
+pub(crate) fn command() -> Command {
     let args =
         flags::SECTIONS.iter().flat_map(|section| section.flags.iter().map(move |flag| arg(flag).help_heading(section.title)));
     Command::new("serve").about("Run a server").disable_version_flag(true).args(args)
 }
 
 /// The same with the flags that are accepted but not shown, for reading the command line.
-pub fn parser() -> Command {
+pub(crate) fn parser() -> Command {
     command().args(flags::IGNORED.iter().map(arg))
 }
 

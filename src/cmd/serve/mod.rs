@@ -41,20 +41,20 @@ use std::{
 
 use super::support::logging::{LogConfig, LogFormat, LogOutput};
 pub(super) use config::initial_cluster;
-pub use help::command;
+pub(crate) use help::command;
 use settings::{Action, Settings};
 
 use quorate_core::{limits, startup};
 
 /// The name under which the server was started.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Program {
+pub(crate) enum Program {
     Quorate,
     Etcd,
 }
 
 /// Runs a server with the arguments after the program's or subcommand's name.
-pub fn run(program: Program, args: &[OsString]) -> ExitCode {
+pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
     let (settings, action) = match Settings::from_args(args) {
         Ok(read) => read,
         Err(error) => return error.hint(help::USAGE).report(),

@@ -9,7 +9,7 @@ use std::{
 use rustix::io::{FdFlags, fcntl_setfd};
 
 /// Replaces the program by itself, with the same arguments. Returns only if that fails.
-pub fn restart() -> io::Error {
+pub(crate) fn restart() -> io::Error {
     let mut args = env::args_os();
     // An upgrade may have replaced the file.
     let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());

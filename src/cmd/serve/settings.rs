@@ -16,7 +16,7 @@ use crate::cmd::support::{
 
 /// The source of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub(crate) enum Origin {
     CommandLine,
     Environment,
     File,
@@ -24,14 +24,14 @@ pub enum Origin {
 
 /// The action that the command line requests.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     Run,
     Help,
 }
 
 /// The given values, by flag name.
 #[derive(Clone, Debug, Default)]
-pub struct Settings {
+pub(crate) struct Settings {
     given: BTreeMap<&'static str, (&'static Flag, Value, Origin)>,
     /// Arguments after the flags. They are refused later.
     pub leftover: Vec<String>,
@@ -44,7 +44,7 @@ impl Settings {
     ///
     /// # Errors
     /// A mistake on the command line: exit code 2.
-    pub fn from_args(args: &[OsString]) -> Result<(Self, Action), CliError> {
+    pub(crate) fn from_args(args: &[OsString]) -> Result<(Self, Action), CliError> {
         let mistake = |text: String| CliError::new(Kind::Usage, text);
         if let Some(arg) = args.iter().find(|arg| arg.to_str().is_none()) {
             return Err(mistake(format!("the argument {} is not valid UTF-8", arg.display())));
@@ -67,22 +67,22 @@ impl Settings {
     }
 
     /// Sets a value and replaces an older one.
-    pub fn set(&mut self, flag: &'static Flag, value: Value, source: Origin) {
+    pub(crate) fn set(&mut self, flag: &'static Flag, value: Value, source: Origin) {
         self.given.insert(flag.name, (flag, value, source));
     }
 
     /// Returns the value of a flag, or its default.
-    pub fn get<T: FlagType>(&self, flag: &TypedFlag<T>) -> T {
+    pub(crate) fn get<T: FlagType>(&self, flag: &TypedFlag<T>) -> T {
         T::from_value(self.value(flag))
     }
 
     /// Returns the source of a flag's value, or `None` if the flag was not given.
-    pub fn source(&self, flag: &Flag) -> Option<Origin> {
+    pub(crate) fn source(&self, flag: &Flag) -> Option<Origin> {
         self.given.get(flag.name).map(|(_, _, source)| *source)
     }
 
     /// Returns the flags that were given with their values, sorted by name.
-    pub fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
+    pub(crate) fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
         self.given.values().map(|(flag, value, _)| (*flag, value))
     }
 

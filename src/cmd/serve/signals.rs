@@ -18,7 +18,7 @@ const SIGNAL_EXIT_BASE: i32 = 128;
 ///
 /// # Errors
 /// No threads or file descriptors are left.
-pub fn watch(stop: Stop) -> io::Result<Stop> {
+pub(crate) fn watch(stop: Stop) -> io::Result<Stop> {
     let signalled = Stop::new();
     let on_signal = signalled.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;

@@ -59,7 +59,7 @@ const PEER_PORT: PortFlags = PortFlags {
 
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum TlsFlagError {
+pub(crate) enum TlsFlagError {
     #[error("--{given} needs --{missing} too")]
     Incomplete { given: &'static str, missing: &'static str },
     #[error("--{auth} needs --{ca} to verify client certificates")]
@@ -81,7 +81,7 @@ pub enum TlsFlagError {
 const YEARS_MAX: u64 = 1000;
 
 /// The TLS settings of the client port and the peer port.
-pub fn settings(
+pub(crate) fn settings(
     settings: &Settings,
     server: &ServerConfig,
     warnings: &mut Vec<String>,
@@ -112,7 +112,7 @@ pub fn settings(
 }
 
 /// The TLS settings for connections to a discovery service.
-pub fn discovery(settings: &Settings) -> Result<ClientTlsSettings, TlsFlagError> {
+pub(crate) fn discovery(settings: &Settings) -> Result<ClientTlsSettings, TlsFlagError> {
     Ok(ClientTlsSettings {
         identity: identity(settings, flags::DISCOVERY_CERT, flags::DISCOVERY_KEY)?,
         ca: settings.get(flags::DISCOVERY_CACERT),
@@ -123,7 +123,7 @@ pub fn discovery(settings: &Settings) -> Result<ClientTlsSettings, TlsFlagError>
 }
 
 /// Whether endpoints of a discovery service without a scheme use TLS.
-pub fn discovery_by_default(settings: &Settings) -> bool {
+pub(crate) fn discovery_by_default(settings: &Settings) -> bool {
     let files = [flags::DISCOVERY_CERT, flags::DISCOVERY_KEY, flags::DISCOVERY_CACERT];
     !settings.get(flags::DISCOVERY_INSECURE_TRANSPORT) || files.iter().any(|flag| settings.get(*flag).is_some())
 }

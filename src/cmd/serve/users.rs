@@ -15,7 +15,7 @@ const JWT_TTL: Duration = Duration::from_secs(300);
 
 /// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum UserFlagError {
+pub(crate) enum UserFlagError {
     #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
     Kind(String),
     #[error(
@@ -29,7 +29,7 @@ pub enum UserFlagError {
 }
 
 /// The settings for authentication and audit.
-pub fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<AuthConfig, UserFlagError> {
+pub(crate) fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<AuthConfig, UserFlagError> {
     let default = AuthConfig::default();
     let cost = settings.get(flags::BCRYPT_COST);
     let bcrypt_cost = if BCRYPT_COSTS.contains(&cost) {

@@ -3,7 +3,7 @@
 use quorate_core::limits;
 
 /// The four lines. Installers read the first one before every start.
-pub fn text() -> String {
+pub(crate) fn text() -> String {
     format!(
         "etcd Version: {}\nGit SHA: quorate-{}\nGo Version: none\nGo OS/Arch: {}/{}\n",
         limits::SERVER_VERSION,

@@ -3,6 +3,6 @@
 use crate::cmd::support::error::{CliError, Kind};
 
 /// A mistake in a statement.
-pub fn invalid(text: impl Into<String>) -> CliError {
+pub(crate) fn invalid(text: impl Into<String>) -> CliError {
     CliError::new(Kind::InvalidInput, text)
 }

@@ -24,7 +24,7 @@ use rustyline::{
 use std::{borrow::Cow, ffi::OsString};
 use tokio::runtime::Handle;
 
-pub struct Helper {
+pub(crate) struct Helper {
     commands: Command,
     client: Client,
     prefix: Bytes,
@@ -33,13 +33,13 @@ pub struct Helper {
 }
 
 impl Helper {
-    pub fn new(context: &Context, scope: &Scope) -> Result<Self, CliError> {
+    pub(crate) fn new(context: &Context, scope: &Scope) -> Result<Self, CliError> {
         let client = Client::new(&completion::lookup_flags(&context.global, &context.line))?;
         Ok(Self { commands: scope.commands.clone(), client, prefix: Bytes::new(), variables: Vec::new() })
     }
 
     /// Takes over the prefix and the variables.
-    pub fn update(&mut self, scope: &Scope) {
+    pub(crate) fn update(&mut self, scope: &Scope) {
         self.prefix = scope.prefix.clone();
         self.variables.clear();
         for (name, row) in &scope.variables {

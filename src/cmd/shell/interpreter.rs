@@ -32,7 +32,7 @@ use std::{
 };
 
 /// The commands that only the shell has, with their usage.
-pub const BUILT_IN: [(&str, &str); 11] = [
+pub(crate) const BUILT_IN: [(&str, &str); 11] = [
     ("cd", "cd [PREFIX]"),
     ("pwd", "pwd"),
     ("let", "let NAME = COMMAND"),
@@ -50,7 +50,7 @@ const HANDLE_SIGNALS: [&str; 5] = ["lock", "elect", "edit", "check", "migrate"];
 /// Global flags that do not affect the connection.
 const OUTPUT_FLAGS: [&str; 4] = ["output", "write-out", "decode", "hex"];
 
-pub struct Interpreter {
+pub(crate) struct Interpreter {
     pub scope: Scope,
     pub client: Client,
     pub has_ended: bool,
@@ -62,7 +62,7 @@ pub struct Interpreter {
 }
 
 impl Interpreter {
-    pub fn new(context: Context, printer: JobPrinter) -> Result<Self, CliError> {
+    pub(crate) fn new(context: Context, printer: JobPrinter) -> Result<Self, CliError> {
         Ok(Self {
             scope: Scope::new(),
             client: context.session()?.client,
@@ -75,7 +75,7 @@ impl Interpreter {
     }
 
     /// Runs a statement, and stores its result in the variables.
-    pub async fn run(&mut self, statement: &str) -> Result<(), CliError> {
+    pub(crate) async fn run(&mut self, statement: &str) -> Result<(), CliError> {
         let tokens = lexer::tokens(statement);
         let (name, tokens) = lexer::split_let(&tokens);
         if name.is_some_and(|name| !name.chars().all(is_name_character)) {

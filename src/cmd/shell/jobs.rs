@@ -31,16 +31,16 @@ use tokio::sync::oneshot;
 const JOBS_MAX: usize = 100;
 
 /// Prints lines without disturbing the prompt.
-pub type JobPrinter = Box<dyn FnMut(String) -> io::Result<()> + Send>;
+pub(crate) type JobPrinter = Box<dyn FnMut(String) -> io::Result<()> + Send>;
 
 #[derive(Clone, PartialEq, Eq)]
-pub enum Job {
+pub(crate) enum Job {
     Watch(Watch),
     Lease(i64),
 }
 
 /// The running jobs by number. Dropping a job's sender stops it.
-pub struct Jobs {
+pub(crate) struct Jobs {
     running: BTreeMap<u64, (Job, oneshot::Sender<()>)>,
     started: u64,
     /// The first failure of a job. `None` at a prompt, where failures are printed at once.
@@ -49,22 +49,22 @@ pub struct Jobs {
 }
 
 impl Jobs {
-    pub fn new(printer: JobPrinter) -> Self {
+    pub(crate) fn new(printer: JobPrinter) -> Self {
         Self { running: BTreeMap::new(), started: 0, failure: None, printer: Arc::new(Mutex::new(printer)) }
     }
 
     /// Fails if a job has failed since the first call. Scripts call it between their statements.
-    pub fn check_failures(&mut self) -> Result<(), CliError> {
+    pub(crate) fn check_failures(&mut self) -> Result<(), CliError> {
         self.failure.get_or_insert_default().get().map_or(Ok(()), |text| Err(CliError::new(Kind::General, text.clone())))
     }
 
     /// Fails if no further job can be started.
-    pub fn check_capacity(&mut self) -> Result<(), CliError> {
+    pub(crate) fn check_capacity(&mut self) -> Result<(), CliError> {
         self.running.retain(|_, (_, stop)| !stop.is_closed());
         if self.running.len() < JOBS_MAX { Ok(()) } else { Err(invalid(format!("{JOBS_MAX} jobs are running; stop one first"))) }
     }
 
-    pub fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
         self.check_capacity()?;
         self.started += 1;
         let (number, printer, (stop, stopped)) = (self.started, self.printer.clone(), oneshot::channel());
@@ -88,16 +88,16 @@ impl Jobs {
         Ok(())
     }
 
-    pub fn stop(&mut self, number: &str) -> Result<(), CliError> {
+    pub(crate) fn stop(&mut self, number: &str) -> Result<(), CliError> {
         let job = number.parse().ok().and_then(|number| self.running.remove(&number));
         job.map(drop).ok_or_else(|| invalid(format!("there is no job {number}")))
     }
 
-    pub fn stop_renewing(&mut self, lease: i64) {
+    pub(crate) fn stop_renewing(&mut self, lease: i64) {
         self.running.retain(|_, (job, _)| *job != Job::Lease(lease));
     }
 
-    pub fn rows(&self) -> Vec<Row<'static>> {
+    pub(crate) fn rows(&self) -> Vec<Row<'static>> {
         let running = self.running.iter().filter(|(_, (_, stop))| !stop.is_closed());
         running.map(|(number, (job, _))| row!["job" => *number, "task" => job.title()]).collect()
     }
@@ -153,6 +153,6 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
     Ok(text)
 }
 
-pub fn print(text: String) -> io::Result<()> {
+pub(crate) fn print(text: String) -> io::Result<()> {
     io::stdout().write_all(text.as_bytes())
 }

@@ -5,19 +5,19 @@
 
 /// A word or a sign, as it was typed.
 #[derive(Clone, Copy, Debug)]
-pub struct Token<'t> {
+pub(crate) struct Token<'t> {
     pub start: usize,
     pub text: &'t str,
 }
 
 impl Token<'_> {
-    pub fn end(&self) -> usize {
+    pub(crate) fn end(&self) -> usize {
         self.start + self.text.len()
     }
 }
 
 /// Returns the tokens before a comment.
-pub fn tokens(line: &str) -> Vec<Token<'_>> {
+pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
     let (mut tokens, mut rest, mut signs) = (Vec::new(), line.trim_ascii_start(), "");
     while !rest.is_empty() && !rest.starts_with('#') {
         let (text, tail) = rest.split_at(token_length(rest, signs));
@@ -35,7 +35,7 @@ pub fn tokens(line: &str) -> Vec<Token<'_>> {
 }
 
 /// Separates `let NAME =` from the command.
-pub fn split_let<'a, 't>(tokens: &'a [Token<'t>]) -> (Option<&'t str>, &'a [Token<'t>]) {
+pub(crate) fn split_let<'a, 't>(tokens: &'a [Token<'t>]) -> (Option<&'t str>, &'a [Token<'t>]) {
     match tokens {
         [Token { text: "let", .. }, name, Token { text: "=", .. }, command @ ..] => (Some(name.text), command),
         _ => (None, tokens),
@@ -43,20 +43,20 @@ pub fn split_let<'a, 't>(tokens: &'a [Token<'t>]) -> (Option<&'t str>, &'a [Toke
 }
 
 /// Whether the last word is a backslash.
-pub fn is_continued(text: &str) -> bool {
+pub(crate) fn is_continued(text: &str) -> bool {
     let text = text.strip_suffix('\n').unwrap_or(text).trim_end_matches('\r');
     text.ends_with('\\') && tokens(text).last().is_some_and(|token| token.text == "\\")
 }
 
 /// The position of the opening quote in the word at the start of `text`.
-pub fn opening_quote(text: &str) -> Option<usize> {
+pub(crate) fn opening_quote(text: &str) -> Option<usize> {
     let flag_end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let at = flag_end.filter(|at| text.starts_with('-') && text[*at..].starts_with('=')).map_or(0, |at| at + 1);
     text[at..].starts_with(['"', '\'']).then_some(at)
 }
 
 /// The position of the quote that closes the one at `opening`.
-pub fn closing_quote(text: &str, opening: usize) -> Option<usize> {
+pub(crate) fn closing_quote(text: &str, opening: usize) -> Option<usize> {
     let (bytes, mut at) = (text.as_bytes(), opening + 1);
     while *bytes.get(at)? != bytes[opening] {
         at += if bytes[at] == b'\\' && bytes[opening] == b'"' { 2 } else { 1 };

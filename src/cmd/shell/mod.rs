@@ -42,13 +42,13 @@ const STATEMENT_BYTES_MAX: usize = 16 << 20;
 /// The shell has history, completion of keys, variables, transactions as text, and watches in the background. A script stops at its
 /// first error. `quorate help scripting` describes the language.
 #[derive(Debug, clap::Args)]
-pub struct Args {
+pub(crate) struct Args {
     /// Script to run instead of standard input
     file: Option<PathBuf>,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let mut context = context.clone();
         if context.global.asks_for_password() {
             if self.file.is_none() && !io::stdin().is_terminal() {

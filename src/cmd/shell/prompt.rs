@@ -24,7 +24,7 @@ const SECRET: [&str; 6] = ["password", "--user", "-from-user", "-dest-user", "-d
 const END_PASTE_MODE: &str = "\x1b[?2004l";
 
 /// Reads and runs statements until the user ends the shell.
-pub async fn run(context: Context) -> Result<(), CliError> {
+pub(crate) async fn run(context: Context) -> Result<(), CliError> {
     let config = Config::builder().max_history_size(HISTORY_LINES_MAX).map_err(failure)?;
     let config = config.history_ignore_space(true).completion_type(CompletionType::List).build();
     let mut editor = Editor::with_config(config).map_err(failure)?;

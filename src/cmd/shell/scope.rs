@@ -32,7 +32,7 @@ const DATA_MARK: u8 = 0;
 const ABSOLUTE_MARK: u8 = 1;
 
 /// What the words of a statement can refer to.
-pub struct Scope {
+pub(crate) struct Scope {
     pub commands: Command,
     /// The prefix that `cd` has set. It is empty or ends with `/`.
     pub prefix: Bytes,
@@ -40,12 +40,12 @@ pub struct Scope {
 }
 
 impl Scope {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { commands: parser_definitions(Personality::Quorate), prefix: Bytes::new(), variables: BTreeMap::new() }
     }
 
     /// Parses a command, and makes its keys absolute.
-    pub fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
+    pub(crate) fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
         let changes_ranges = tokens.iter().any(|token| matches!(token.text, "del" | "mv" | "cp"));
         let mut words = Vec::new();
         for token in tokens {
@@ -90,7 +90,7 @@ impl Scope {
     }
 
     /// Returns the absolute key that a token stands for.
-    pub fn key_of(&self, token: &Token<'_>) -> Result<Vec<u8>, CliError> {
+    pub(crate) fn key_of(&self, token: &Token<'_>) -> Result<Vec<u8>, CliError> {
         self.refuse_empty_variables(token)?;
         let word = self.word(token)?;
         Ok(if self.begins_with_key(token) { word } else { self.key(&word) })
@@ -126,7 +126,7 @@ impl Scope {
         [base, name].concat()
     }
 
-    pub fn change_directory(&mut self, name: &Token<'_>) -> Result<(), CliError> {
+    pub(crate) fn change_directory(&mut self, name: &Token<'_>) -> Result<(), CliError> {
         if !self.prefix.is_empty() || !matches!(self.word(name)?.as_slice(), b"." | b"..") {
             self.prefix = directory(&self.key_of(name)?);
         }
@@ -134,7 +134,7 @@ impl Scope {
     }
 
     /// The bytes that a token stands for.
-    pub fn word(&self, Token { text, .. }: &Token<'_>) -> Result<Vec<u8>, CliError> {
+    pub(crate) fn word(&self, Token { text, .. }: &Token<'_>) -> Result<Vec<u8>, CliError> {
         if *text == "\\" {
             return Err(invalid("a \\ continues a line only as its last character"));
         }
@@ -190,7 +190,7 @@ impl Scope {
     }
 }
 
-pub fn is_name_character(c: char) -> bool {
+pub(crate) fn is_name_character(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 

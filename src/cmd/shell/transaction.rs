@@ -9,11 +9,11 @@ use crate::cmd::{
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 /// The refusal of `del KEY END` without `--range`.
-pub const UNCONFIRMED_RANGE: &str = "del with two keys deletes all keys between them; confirm that with --range";
+pub(crate) const UNCONFIRMED_RANGE: &str = "del with two keys deletes all keys between them; confirm that with --range";
 const EXAMPLE: &str = "Example: if mod(k) = 3 then put k new else get k";
 
 /// Parses the tokens after `if`.
-pub fn parse(scope: &Scope, tokens: &[Token<'_>]) -> Result<TxnRequest, CliError> {
+pub(crate) fn parse(scope: &Scope, tokens: &[Token<'_>]) -> Result<TxnRequest, CliError> {
     let [condition, branches] = split(tokens, "then")[..] else {
         return Err(invalid("a transaction needs exactly one \"then\"").hint(EXAMPLE));
     };

@@ -13,7 +13,7 @@ use quorate_core::offline::backup;
 /// Print the hash of the history in a snapshot, which `endpoint hashkv` prints for a server
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot hashkv [options] <filename>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Snapshot to read
     #[arg(value_name = "FILE", num_args = 0..)]
     pub args: Vec<OsString>,
@@ -24,7 +24,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let hash = backup::hash_kv(&one_path("snapshot hashkv", &self.args)?, self.rev).map_err(failure)?;
         output.print(Reply::FileHash(&hash))
     }

@@ -1,19 +1,19 @@
 //! `snapshot`: saves snapshots, and works with their files. Only `save` connects to a server.
 
-pub mod hashkv;
+pub(crate) mod hashkv;
 mod new_member;
-pub mod restore;
+pub(crate) mod restore;
 mod save;
-pub mod status;
+pub(crate) mod status;
 
-pub use new_member::NewMemberArgs;
-pub use save::save;
+pub(crate) use new_member::NewMemberArgs;
+pub(crate) use save::save;
 
 use super::support::{context::Context, error::CliError};
 
 /// Save the data of a cluster to a file, and make a new cluster from it
 #[derive(Clone, Debug, clap::Subcommand)]
-pub enum Verb {
+pub(crate) enum Verb {
     Save(save::Args),
     Status(status::Args),
     Hashkv(hashkv::Args),
@@ -21,7 +21,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Save(args) => args.run(context).await,
             Self::Status(args) => args.run(&context.output()?),

@@ -13,7 +13,7 @@ use quorate_core::offline::new_cluster::NewCluster;
 
 /// Names and defaults are those of etcdutl.
 #[derive(Clone, Debug, clap::Args)]
-pub struct NewMemberArgs {
+pub(crate) struct NewMemberArgs {
     /// Data directory to write, absent or empty; by default the member's name with ".etcd"
     #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
     data_dir: OsString,
@@ -36,7 +36,7 @@ pub struct NewMemberArgs {
 }
 
 impl NewMemberArgs {
-    pub fn data_dir(&self) -> PathBuf {
+    pub(crate) fn data_dir(&self) -> PathBuf {
         if self.data_dir.is_empty() { format!("{}.etcd", self.name).into() } else { self.data_dir.clone().into() }
     }
 
@@ -44,7 +44,7 @@ impl NewMemberArgs {
     ///
     /// # Errors
     /// If the flags are malformed or contradict each other.
-    pub fn cluster(&self) -> Result<NewCluster, CliError> {
+    pub(crate) fn cluster(&self) -> Result<NewCluster, CliError> {
         let bad = |flag: &str, error: &dyn std::fmt::Display| CliError::new(Kind::BadArgs, format!("--{flag}: {error}"));
         let own = urls::parse_list(&self.initial_advertise_peer_urls);
         let own = own.map_err(|error| bad("initial-advertise-peer-urls", &error))?;

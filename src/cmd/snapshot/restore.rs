@@ -20,7 +20,7 @@ use quorate_core::offline::{
 /// snapshot may come from quorate or from etcd. Keys with their history, leases, users, roles and alarms are kept.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot restore [options] <filename>")]
-pub struct Args {
+pub(crate) struct Args {
     /// Snapshot to restore
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
@@ -38,7 +38,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
         self.target.fill(output, Source::Snapshot { path, skip_hash_check: self.skip_hash_check })
     }
@@ -46,7 +46,7 @@ impl Args {
 
 /// The directory to make, and changes of the revision.
 #[derive(Clone, Debug, clap::Args)]
-pub struct RestoreTarget {
+pub(crate) struct RestoreTarget {
     #[command(flatten)]
     member: NewMemberArgs,
 
@@ -63,13 +63,13 @@ pub struct RestoreTarget {
     mark_compacted: bool,
 }
 
-pub fn number(text: &str) -> Result<i64, NumberError> {
+pub(crate) fn number(text: &str) -> Result<i64, NumberError> {
     parse_int(text, 0)
 }
 
 impl RestoreTarget {
     /// Makes the directory. The result is reported on standard error, as by etcdutl.
-    pub fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
+    pub(crate) fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
         let wanted = Restore {
             from,
             to: DataPaths {

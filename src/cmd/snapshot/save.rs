@@ -20,14 +20,14 @@ use quorate_core::offline::backup::{BackupError, IncomingBackup};
 /// The file has the format of etcd's snapshots: it can be restored by quorate and by etcd. It gets its name when it is complete.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot save <filename>")]
-pub struct Args {
+pub(crate) struct Args {
     /// File to write
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let path = one_path("snapshot save", &self.args)?;
         context.output()?;
         let endpoints = &context.global.endpoints;
@@ -49,7 +49,7 @@ impl Args {
 ///
 /// # Errors
 /// If the server cannot be reached or sends no complete snapshot, or the file cannot be written.
-pub async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
+pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
     let client = Client::new(&context.global)?;
     let deadline = context.line.has("command-timeout").then(|| client.deadline());
     let call = client.call_until(deadline, Retry::Idempotent, SnapshotRequest {}, async |connection, request| {

@@ -6,18 +6,18 @@ use quorate_core::offline::backup::BackupError;
 use std::{ffi::OsString, path::PathBuf};
 
 /// Returns the only argument, a file or directory.
-pub fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
+pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
     let [path] = args else { return Err(CliError::bad_args(format!("{command} expects one argument, a path"))) };
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
 }
 
 /// The texts of these errors include their causes.
-pub fn failure(error: BackupError) -> CliError {
+pub(crate) fn failure(error: BackupError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }
 
 /// A progress bar for bytes. It is shown if standard error is a terminal.
-pub fn progress_bar(title: &'static str) -> ProgressBar {
+pub(crate) fn progress_bar(title: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
     ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr())
         .with_style(style.expect("the template is a constant that parses"))

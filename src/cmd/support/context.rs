@@ -11,7 +11,7 @@ use std::io::{self, IsTerminal};
 
 /// The command line of a client command.
 #[derive(Clone, Debug)]
-pub struct Context {
+pub(crate) struct Context {
     pub personality: Personality,
     pub global: Global,
     pub line: Line,
@@ -20,20 +20,20 @@ pub struct Context {
 
 /// What a command shares with the shell that runs it.
 #[derive(Clone, Debug)]
-pub struct ShellLink {
+pub(crate) struct ShellLink {
     pub client: Option<Client>,
     pub first_row: FirstRow,
 }
 
 /// A client and an output, made from the global flags.
-pub struct Session {
+pub(crate) struct Session {
     pub client: Client,
     pub output: Output,
 }
 
 impl Context {
     /// Adapts the flags to the program. etcdctl waits for servers, and prints no rows.
-    pub fn new(personality: Personality, global: Global, line: Line) -> Self {
+    pub(crate) fn new(personality: Personality, global: Global, line: Line) -> Self {
         let global = match personality {
             Personality::Quorate => Global { fails_fast: !line.has("command-timeout"), explains_timeouts: true, ..global },
             _ => Global { output: None, decode: None, ..global },
@@ -46,7 +46,7 @@ impl Context {
     /// # Errors
     /// An unknown output format or a feature that is not built (exit code 4), a malformed endpoint
     /// (1), an empty certificate flag (128).
-    pub fn session(&self) -> Result<Session, CliError> {
+    pub(crate) fn session(&self) -> Result<Session, CliError> {
         let shared = self.shell.as_ref().and_then(|shell| shell.client.clone());
         Ok(Session { output: self.output()?, client: shared.map_or_else(|| Client::new(&self.global), Ok)? })
     }
@@ -55,7 +55,7 @@ impl Context {
     ///
     /// # Errors
     /// As [`Context::session`].
-    pub fn output(&self) -> Result<Output, CliError> {
+    pub(crate) fn output(&self) -> Result<Output, CliError> {
         self.global.refuse_empty_files(&self.line)?;
         let (format, layout, decode) = (self.global.format()?, self.global.output, self.global.decode);
         if decode.is_some() && layout.is_none() && format != Format::Simple {

@@ -22,12 +22,12 @@ use tonic::{Code, Request, Response, Status};
 
 /// Default time to live of a lease: how long an unreachable leader blocks the next one. Source:
 /// etcdctl 3.7.
-pub const DEFAULT_TTL_SECS: i64 = 60;
+pub(crate) const DEFAULT_TTL_SECS: i64 = 60;
 /// Pause between attempts to revoke the old lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A lease that is renewed while [`Lease::until_lost`] is polled.
-pub struct Lease<'c> {
+pub(crate) struct Lease<'c> {
     client: &'c Client,
     id: i64,
     renewals: Pin<Box<dyn Future<Output = Result<(), CliError>> + 'c>>,
@@ -47,12 +47,12 @@ impl<'c> Lease<'c> {
         Ok(Self { client, id, renewals: Box::pin(lease::renew_until_expired(client, id, patience, |_| Ok(()))), is_lost: false })
     }
 
-    pub fn is_lost(&self) -> bool {
+    pub(crate) fn is_lost(&self) -> bool {
         self.is_lost
     }
 
     /// Renews the lease until it is lost.
-    pub async fn until_lost(&mut self) {
+    pub(crate) async fn until_lost(&mut self) {
         if !self.is_lost {
             // Whatever the result, the lease is no longer renewed.
             let _ = self.renewals.as_mut().await;
@@ -64,7 +64,7 @@ impl<'c> Lease<'c> {
     ///
     /// # Errors
     /// Refusals by the server, except that the lease no longer exists.
-    pub async fn revoke(self) -> Result<(), CliError> {
+    pub(crate) async fn revoke(self) -> Result<(), CliError> {
         // Another client may hold the lock by now, so the loss must be reported without a wait.
         if self.is_lost { Ok(()) } else { self.try_revoke().await }
     }
@@ -108,7 +108,7 @@ enum Ended {
 /// # Errors
 /// A refusal by the server, a signal, or the loss of the lease, which is reported as
 /// `expired_text`: exit code 1.
-pub async fn acquire<'c, Q, A, F, Fut>(
+pub(crate) async fn acquire<'c, Q, A, F, Fut>(
     session: &'c Session,
     context: &Context,
     ttl: i64,
@@ -161,7 +161,7 @@ where
 }
 
 /// Whether a status means that the member is unavailable.
-pub fn is_unavailable(status: &Status) -> bool {
+pub(crate) fn is_unavailable(status: &Status) -> bool {
     rpc_error::is_connection_error(status) || status.code() == Code::Unavailable
 }
 
@@ -176,7 +176,7 @@ fn refusal(status: &Status) -> CliError {
 ///
 /// # Errors
 /// Refusals by the server.
-pub async fn get_key(client: &Client, key: bytes::Bytes) -> Result<RangeResponse, CliError> {
+pub(crate) async fn get_key(client: &Client, key: bytes::Bytes) -> Result<RangeResponse, CliError> {
     let request = RangeRequest { key, ..RangeRequest::default() };
     Ok(client.call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await).await?)
 }

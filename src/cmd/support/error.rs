@@ -5,13 +5,13 @@
 use std::{fmt, io, io::Write, path::Path, process::ExitCode};
 
 /// Prints a line to stderr. A closed stderr is ignored.
-pub fn note(text: impl fmt::Display) {
+pub(crate) fn note(text: impl fmt::Display) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
 /// The class of a failure. It alone decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// A refusal by the server, or any failure without a separate class.
     General,
     /// No connection, or a failed lease request.
@@ -40,7 +40,7 @@ pub enum Kind {
 
 impl Kind {
     /// The exit code of the process.
-    pub const fn code(self) -> u8 {
+    pub(crate) const fn code(self) -> u8 {
         match self {
             Self::General => 1,
             Self::Connection | Self::Usage => 2,
@@ -60,7 +60,7 @@ impl Kind {
 
 /// The failure of a command.
 #[derive(Debug)]
-pub struct CliError {
+pub(crate) struct CliError {
     kind: Kind,
     /// `None` if the details are already on stderr.
     cause: Option<anyhow::Error>,
@@ -69,55 +69,55 @@ pub struct CliError {
 
 impl CliError {
     /// A failure with a text.
-    pub fn new(kind: Kind, text: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
         Self { kind, cause: Some(anyhow::Error::msg(text.into())), hint: None }
     }
 
     /// A failure with an error chain as its cause.
-    pub fn caused(kind: Kind, cause: impl Into<anyhow::Error>) -> Self {
+    pub(crate) fn caused(kind: Kind, cause: impl Into<anyhow::Error>) -> Self {
         Self { kind, cause: Some(cause.into()), hint: None }
     }
 
     /// Wrong arguments.
-    pub fn bad_args(text: impl Into<String>) -> Self {
+    pub(crate) fn bad_args(text: impl Into<String>) -> Self {
         Self::new(Kind::BadArgs, text)
     }
 
     /// Names the file in the error of an operation on it.
-    pub fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
+    pub(crate) fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
         move |error| Self::new(Kind::Io, format!("{}: {error}", path.display()))
     }
 
     /// A failure whose details are already on stderr.
-    pub fn already_reported(kind: Kind) -> Self {
+    pub(crate) fn already_reported(kind: Kind) -> Self {
         Self { kind, cause: None, hint: None }
     }
 
     /// The same failure with another kind.
-    pub fn with_kind(mut self, kind: Kind) -> Self {
+    pub(crate) fn with_kind(mut self, kind: Kind) -> Self {
         self.kind = kind;
         self
     }
 
     /// The same failure with a remedy, which is printed on a separate line.
-    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
     /// The same failure with its text embedded in another one.
-    pub fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
+    pub(crate) fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
         let text = wrap(&self.to_string());
         Self { cause: Some(anyhow::Error::msg(text)), ..self }
     }
 
     /// The class of this failure.
-    pub fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> Kind {
         self.kind
     }
 
     /// Prints the failure to stderr and returns the exit code.
-    pub fn report(&self) -> ExitCode {
+    pub(crate) fn report(&self) -> ExitCode {
         if self.kind() != Kind::BrokenPipe {
             let mut text = String::new();
             if self.cause.is_some() {

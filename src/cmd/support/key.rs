@@ -8,13 +8,13 @@ use std::{
 };
 
 /// The bytes of an argument. Keys and values need not be UTF-8.
-pub fn bytes(arg: OsString) -> Bytes {
+pub(crate) fn bytes(arg: OsString) -> Bytes {
     arg.into_vec().into()
 }
 
 /// An argument that must be text, such as a number. Invalid UTF-8 is replaced, and then refused by
 /// the parser.
-pub fn text(arg: &OsStr) -> String {
+pub(crate) fn text(arg: &OsStr) -> String {
     String::from_utf8_lossy(arg.as_bytes()).into_owned()
 }
 
@@ -23,7 +23,7 @@ pub fn text(arg: &OsStr) -> String {
 ///
 /// # Errors
 /// Contradicting arguments or flags: exit code 128.
-pub fn range(
+pub(crate) fn range(
     args: Vec<OsString>,
     args_max: usize,
     prefix: bool,
@@ -46,7 +46,7 @@ pub fn range(
 }
 
 /// The range of one key, of all keys with that prefix, or of all keys from it on.
-pub fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, Bytes) {
+pub(crate) fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, Bytes) {
     let every = Bytes::from_static(&[0]);
     match (prefix, from_key) {
         (true, _) | (_, true) if key.is_empty() => (every.clone(), every),
@@ -58,7 +58,7 @@ pub fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, Bytes) {
 
 /// The first key after all keys that begin with `prefix`. If there is none, a single zero byte,
 /// which means no end.
-pub fn prefix_end(prefix: &[u8]) -> Bytes {
+pub(crate) fn prefix_end(prefix: &[u8]) -> Bytes {
     match prefix.iter().rposition(|byte| *byte < 0xff) {
         Some(at) => {
             let mut end = prefix[..=at].to_vec();

@@ -21,7 +21,7 @@ use tonic::{Code, Request, Response, Status};
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Renews the lease once, on a separate stream.
-pub async fn renew_once(
+pub(crate) async fn renew_once(
     connection: Connection,
     request: Request<LeaseKeepAliveRequest>,
 ) -> Result<Response<LeaseKeepAliveResponse>, Status> {
@@ -40,7 +40,7 @@ pub async fn renew_once(
 ///
 /// # Errors
 /// A refusal by the server (exit code 2), and errors of `on_renewal`.
-pub async fn renew_until_expired(
+pub(crate) async fn renew_until_expired(
     client: &Client,
     id: i64,
     dial_timeout: Duration,

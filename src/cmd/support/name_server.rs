@@ -6,18 +6,18 @@ use thiserror::Error;
 
 /// Environment variable for the name server, as `ADDRESS:PORT`. It is for networks whose records
 /// the system's resolver does not have, and for tests.
-pub const VARIABLE: &str = "QUORATE_RESOLVER";
+pub(crate) const VARIABLE: &str = "QUORATE_RESOLVER";
 
 /// The environment variable is malformed.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{VARIABLE}={0:?} in the environment is not an address and port such as 127.0.0.1:53")]
-pub struct NameServerError(String);
+pub(crate) struct NameServerError(String);
 
 /// The name server from the environment, if there is one.
 ///
 /// # Errors
 /// The environment variable is malformed.
-pub fn name_server() -> Result<Option<SocketAddr>, NameServerError> {
+pub(crate) fn name_server() -> Result<Option<SocketAddr>, NameServerError> {
     match env::var_os(VARIABLE) {
         None => Ok(None),
         Some(value) if value.is_empty() => Ok(None),

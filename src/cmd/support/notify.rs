@@ -15,7 +15,7 @@ use std::{
 
 /// Sends `READY=1` to the socket in `NOTIFY_SOCKET`. A failure is only logged, because clients can
 /// reach the server all the same.
-pub fn notify_ready() {
+pub(crate) fn notify_ready() {
     let Some(socket) = env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(error) = send(&socket, b"READY=1\n") {
         tracing::warn!(%error, ?socket, "systemd could not be notified that the server is ready");

@@ -2,7 +2,7 @@
 
 /// The program whose command-line conventions apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Personality {
+pub(crate) enum Personality {
     Quorate,
     Etcdctl,
     Etcd,
@@ -10,7 +10,7 @@ pub enum Personality {
 
 impl Personality {
     /// The program's name in texts.
-    pub const fn program(self) -> &'static str {
+    pub(crate) const fn program(self) -> &'static str {
         match self {
             Self::Quorate => "quorate",
             Self::Etcdctl => "etcdctl",

@@ -67,14 +67,14 @@ const KNOWN: [&str; 57] = [
 ];
 
 /// A watch or read below the compact revision.
-pub const REQUIRED_COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
+pub(crate) const REQUIRED_COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 /// A watch or read above the current revision.
-pub const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
+pub(crate) const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 /// The lease does not exist, or no longer.
-pub const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
+pub(crate) const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
 
 /// The text printed after `Error: `.
-pub fn text(status: &Status) -> String {
+pub(crate) fn text(status: &Status) -> String {
     if KNOWN.contains(&status.message()) {
         return status.message().to_owned();
     }
@@ -83,7 +83,7 @@ pub fn text(status: &Status) -> String {
 }
 
 /// The status code that gRPC clients in Go report. tonic has none for lost connections.
-pub fn code(status: &Status) -> Code {
+pub(crate) fn code(status: &Status) -> Code {
     if lost_connection(status).is_some() { Code::Unavailable } else { status.code() }
 }
 
@@ -107,7 +107,7 @@ fn lost_connection(status: &Status) -> Option<String> {
 }
 
 /// Whether the status was created on this side after a connection failure, not sent by a server.
-pub fn is_connection_error(status: &Status) -> bool {
+pub(crate) fn is_connection_error(status: &Status) -> bool {
     std::error::Error::source(status).is_some()
 }
 
@@ -116,7 +116,7 @@ pub fn is_connection_error(status: &Status) -> bool {
 /// - The request was never sent: the connection was closed before, or no new one could be made.
 /// - The server closed the connection with a GOAWAY without an error. Such a frame names the last
 ///   request that was processed, and this one came later. Source: RFC 9113, section 6.8.
-pub fn was_not_processed(status: &Status) -> bool {
+pub(crate) fn was_not_processed(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
         if error.is::<tonic::ConnectError>() || error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_canceled) {

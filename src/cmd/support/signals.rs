@@ -3,7 +3,7 @@
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The signals on which a command stops in an orderly way.
-pub struct Signals {
+pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
 }
@@ -13,18 +13,18 @@ impl Signals {
     ///
     /// # Errors
     /// No file descriptors are left.
-    pub fn listen() -> std::io::Result<Self> {
+    pub(crate) fn listen() -> std::io::Result<Self> {
         Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
     }
 
     /// Listens, and waits for one signal.
-    pub async fn next() -> std::io::Result<()> {
+    pub(crate) async fn next() -> std::io::Result<()> {
         Self::listen()?.wait().await;
         Ok(())
     }
 
     /// Waits for the next signal, including one since the last call. Cancel-safe.
-    pub async fn wait(&mut self) {
+    pub(crate) async fn wait(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}

@@ -7,7 +7,7 @@ use std::io::{self, BufRead, IsTerminal, Write};
 ///
 /// # Errors
 /// There is no terminal, or it cannot be read.
-pub fn ask_password(prompt: &str) -> io::Result<String> {
+pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     if io::stdin().is_terminal() {
         // On Ctrl-C, rpassword turns the echo on again and then raises SIGINT.
         return rpassword::prompt_password(prompt);
@@ -24,7 +24,7 @@ pub fn ask_password(prompt: &str) -> io::Result<String> {
 ///
 /// # Errors
 /// Standard input cannot be read.
-pub fn word_from_input() -> io::Result<String> {
+pub(crate) fn word_from_input() -> io::Result<String> {
     Ok(line_from_input()?.split_whitespace().next().unwrap_or_default().to_owned())
 }
 

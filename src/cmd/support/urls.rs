@@ -7,12 +7,12 @@ use std::{
 
 use thiserror::Error;
 
-pub use quorate_core::config::parse_url as parse;
+pub(crate) use quorate_core::config::parse_url as parse;
 use quorate_core::config::{ListenAddress, ListenUrl, ParsedUrl, UrlAddress, UrlError as NoUrl};
 
 /// Why a text is not a valid URL for a flag. Every message contains the URL.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum UrlError {
+pub(crate) enum UrlError {
     #[error(transparent)]
     NoUrl(#[from] NoUrl),
     /// A name could resolve to several addresses, or to one of another machine.
@@ -22,7 +22,7 @@ pub enum UrlError {
 
 /// Parses URLs separated by commas. They are checked, sorted and free of duplicates, but not
 /// rewritten.
-pub fn parse_list(text: &str) -> Result<Vec<String>, UrlError> {
+pub(crate) fn parse_list(text: &str) -> Result<Vec<String>, UrlError> {
     let mut urls = BTreeSet::new();
     for url in text.split(',').map(str::trim) {
         parse(url)?;
@@ -35,7 +35,7 @@ pub fn parse_list(text: &str) -> Result<Vec<String>, UrlError> {
 ///
 /// # Errors
 /// [`UrlError::NoUrl`]; [`UrlError::ListenName`] for a DNS name other than `localhost`.
-pub fn to_listen(text: &str) -> Result<ListenUrl, UrlError> {
+pub(crate) fn to_listen(text: &str) -> Result<ListenUrl, UrlError> {
     let parsed = parse(text)?;
     let address = match parsed.address {
         UrlAddress::Unix(path) => ListenAddress::Unix(path),
@@ -49,7 +49,7 @@ pub fn to_listen(text: &str) -> Result<ListenUrl, UrlError> {
 }
 
 /// Whether both lists have the same addresses. Names are resolved only if the texts differ.
-pub fn same_places(left: &[String], right: &[String]) -> bool {
+pub(crate) fn same_places(left: &[String], right: &[String]) -> bool {
     let texts = |urls: &[String]| urls.iter().cloned().collect::<BTreeSet<_>>();
     if texts(left) == texts(right) {
         return true;

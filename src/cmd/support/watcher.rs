@@ -30,7 +30,7 @@ const REQUESTS_MAX: usize = 16;
 const EVERY_WATCH: i64 = -1;
 
 /// The watches of this program on one cluster.
-pub struct Watcher<'c> {
+pub(crate) struct Watcher<'c> {
     client: &'c Client,
     entries: Vec<Entry>,
     stream: Option<Stream>,
@@ -57,19 +57,19 @@ struct Stream {
 
 impl<'c> Watcher<'c> {
     /// No watches yet.
-    pub fn new(client: &'c Client) -> Self {
+    pub(crate) fn new(client: &'c Client) -> Self {
         Self { client, entries: Vec::new(), stream: None, ready: VecDeque::new(), unsent: VecDeque::new(), warned: false }
     }
 
     /// Watches one key from a revision on.
-    pub fn of_key(client: &'c Client, key: &Bytes, start_revision: i64) -> Self {
+    pub(crate) fn of_key(client: &'c Client, key: &Bytes, start_revision: i64) -> Self {
         let mut watcher = Self::new(client);
         watcher.add(Watch { key: key.clone(), start_revision, ..Watch::default() });
         watcher
     }
 
     /// Adds a watch.
-    pub fn add(&mut self, watch: Watch) {
+    pub(crate) fn add(&mut self, watch: Watch) {
         if let Some(stream) = &mut self.stream {
             stream.pending.push_back(self.entries.len());
             self.unsent.push_back(create_request(&watch));
@@ -78,7 +78,7 @@ impl<'c> Watcher<'c> {
     }
 
     /// Requests a progress notification. It arrives as a reply without events.
-    pub fn ask_progress(&mut self) {
+    pub(crate) fn ask_progress(&mut self) {
         let request = WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) };
         // A waiting request will be answered with the progress at that time.
         if !self.unsent.contains(&request) {
@@ -87,13 +87,13 @@ impl<'c> Watcher<'c> {
     }
 
     /// Whether there is a watch that the server has not cancelled.
-    pub fn is_watching(&self) -> bool {
+    pub(crate) fn is_watching(&self) -> bool {
         !self.entries.is_empty() || !self.ready.is_empty()
     }
 
     /// Returns the next reply and its watch. Waits without a time limit, and for ever if there are
     /// no watches. A lost stream is replaced meanwhile. Cancel-safe.
-    pub async fn next(&mut self) -> (Watch, WatchResponse) {
+    pub(crate) async fn next(&mut self) -> (Watch, WatchResponse) {
         loop {
             if let Some(reply) = self.ready.pop_front() {
                 return reply;
@@ -244,7 +244,7 @@ fn is_retryable(status: &Status) -> bool {
 
 /// A watch and its command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Watch {
+pub(crate) struct Watch {
     pub key: Bytes,
     pub range_end: Bytes,
     /// First revision to watch; 0 means from now on.
@@ -256,12 +256,12 @@ pub struct Watch {
 }
 
 /// The error for a watch that the server has cancelled.
-pub fn cancellation(reply: &WatchResponse) -> CliError {
+pub(crate) fn cancellation(reply: &WatchResponse) -> CliError {
     CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
 }
 
 /// The reason of a cancelled watch.
-pub fn reason(reply: &WatchResponse) -> &str {
+pub(crate) fn reason(reply: &WatchResponse) -> &str {
     match reply.cancel_reason.as_str() {
         _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
         "" => REQUIRED_FUTURE,

@@ -1,6 +1,6 @@
 //! `txn`: runs several operations atomically, guarded by compares, read from standard input.
 
-pub mod script;
+pub(crate) mod script;
 
 use super::support::{
     args::unused_args::UnusedArgs,
@@ -20,7 +20,7 @@ use std::io::{self, BufRead};
 /// or lease; an operation is a put, get or del command.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate txn [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Prompt for each block
     #[arg(short, long)]
     interactive: bool,
@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !self.unused.args.is_empty() {
             return Err(CliError::bad_args("txn command does not accept argument"));
         }

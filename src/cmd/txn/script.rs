@@ -38,7 +38,7 @@ enum Verb {
 ///
 /// # Errors
 /// The line is malformed. `quorate txn` can also compare leases, given in hexadecimal.
-pub fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
+pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
     let (target, rest) = split_once(bytes, |&byte| byte == b'(').ok_or_else(malformed)?;
@@ -89,7 +89,7 @@ pub fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compa
 ///
 /// # Errors
 /// A malformed line: exit code 3. Wrong arguments of a command: as for that command.
-pub fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
+pub(crate) fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
     let words = words(bytes)?;

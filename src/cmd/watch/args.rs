@@ -18,7 +18,7 @@ const NO_COMMAND: &str = "bad number of arguments (found separator --, but no co
 
 /// The environment variables that replace arguments.
 #[derive(Debug, Default)]
-pub struct Environment {
+pub(crate) struct Environment {
     pub key: Option<OsString>,
     pub range_end: Option<OsString>,
 }
@@ -26,7 +26,7 @@ pub struct Environment {
 impl Environment {
     /// # Errors
     /// A range end without a key: exit code 128.
-    pub fn check(&self) -> Result<(), CliError> {
+    pub(crate) fn check(&self) -> Result<(), CliError> {
         match (&self.key, &self.range_end) {
             (None, Some(end)) => {
                 let end = quote(end.as_bytes());
@@ -55,7 +55,7 @@ struct InteractiveLine {
 ///
 /// # Errors
 /// Wrong arguments: exit code 128.
-pub fn from_arguments(
+pub(crate) fn from_arguments(
     args: Vec<OsString>,
     before_dashes: Option<usize>,
     options: &Options,
@@ -70,7 +70,7 @@ pub fn from_arguments(
 ///
 /// # Errors
 /// Wrong arguments: exit code 128.
-pub fn from_line(words: &[OsString], environment: &Environment) -> Result<Result<Watch, CliError>, CliError> {
+pub(crate) fn from_line(words: &[OsString], environment: &Environment) -> Result<Result<Watch, CliError>, CliError> {
     let (read, line): (_, InteractiveLine) = command_line::parse(words).map_err(|error| CliError::bad_args(error.to_string()))?;
     let (args, command) = split(line.args, read.before_dashes)?;
     watch(args, command, &line.options, environment)
@@ -116,7 +116,7 @@ fn watch(
 
 /// The flags that an interactive `watch` line takes, too.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Options {
+pub(crate) struct Options {
     /// Watch the keys that begin with the key
     #[arg(long)]
     prefix: bool,

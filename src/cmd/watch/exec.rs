@@ -17,7 +17,7 @@ use tokio::process::Command;
 ///
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
-pub async fn run(command: &[OsString], revision: i64, event: &Event) -> Result<(), CliError> {
+pub(crate) async fn run(command: &[OsString], revision: i64, event: &Event) -> Result<(), CliError> {
     let Some((program, args)) = command.split_first() else { return Ok(()) };
     let status = Command::new(program).args(args).envs(variables(revision, event)).stdin(Stdio::null()).status().await;
     let problem = match status {

@@ -28,7 +28,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 /// can replace the arguments.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Key, the end of the range (exclusive), and a command after --
     #[arg(value_name = "KEY [RANGE_END] [-- COMMAND]", num_args = 0..)]
     args: Vec<OsString>,
@@ -43,11 +43,11 @@ pub struct Args {
 
 impl Args {
     /// The watch in the arguments, which have no command.
-    pub fn into_watch(self) -> Result<Watch, CliError> {
+    pub(crate) fn into_watch(self) -> Result<Watch, CliError> {
         args::from_arguments(self.args, None, &self.options, &args::Environment::default())
     }
 
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
         let environment =
             args::Environment { key: variable("ETCDCTL_WATCH_KEY"), range_end: variable("ETCDCTL_WATCH_RANGE_END") };

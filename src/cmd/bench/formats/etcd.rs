@@ -29,7 +29,7 @@ struct Block<'a> {
 }
 
 /// Returns the output for one run, and writes the files for perfdash if the flags ask for them.
-pub fn text(report: &Report, flags: &Shared) -> anyhow::Result<String> {
+pub(crate) fn text(report: &Report, flags: &Shared) -> anyhow::Result<String> {
     let operation = report.operation.as_str();
     let mut out = match (operation, report.variant) {
         ("range" | "txn-mixed", Some(consistency)) => format!("bench with {consistency} range\n"),
@@ -54,7 +54,7 @@ pub fn text(report: &Report, flags: &Shared) -> anyhow::Result<String> {
 }
 
 /// Writes a file for each summary. Returns lines with their paths.
-pub fn write_perfdash(report: &Report) -> anyhow::Result<String> {
+pub(crate) fn write_perfdash(report: &Report) -> anyhow::Result<String> {
     let directory =
         PathBuf::from(env::var_os("ARTIFACTS").filter(|name| !name.is_empty()).unwrap_or_else(|| "_artifacts".into()));
     let mut out = String::new();

@@ -16,7 +16,7 @@ const POINTS_MAX: usize = 150;
 
 type Points = Vec<(f64, f64)>;
 
-pub fn page(results: &Results) -> String {
+pub(crate) fn page(results: &Results) -> String {
     let sections = results.sections();
     let mut out = format!(
         "<!doctype html>\n<html lang='en'><meta charset='utf-8'><meta name='viewport' content='width=device-width'>\n\

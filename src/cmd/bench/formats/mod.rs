@@ -10,7 +10,7 @@ mod html;
 mod plot;
 mod results;
 
-pub use results::Results;
+pub(crate) use results::Results;
 
 use std::{fs, path::Path};
 
@@ -29,12 +29,12 @@ const CSV_COLUMNS: &str = "load,side,round,part,endpoints,clients,connections,re
 
 impl Results {
     /// Returns all rounds.
-    pub fn reports(&self) -> Vec<&Report> {
+    pub(crate) fn reports(&self) -> Vec<&Report> {
         self.sections().into_iter().flat_map(|section| section.sides).flat_map(|side| &side.runs).collect()
     }
 
     /// Returns the text for standard output. Writes the files for perfdash, which that text names.
-    pub fn render(&self, flags: &Shared) -> anyhow::Result<String> {
+    pub(crate) fn render(&self, flags: &Shared) -> anyhow::Result<String> {
         if flags.report_perfdash && flags.output() != ReportFormat::Benchmark {
             for report in self.reports() {
                 note(etcd::write_perfdash(report)?.trim_end());
@@ -55,7 +55,7 @@ impl Results {
         })
     }
 
-    pub fn write_html(&self, path: &Path) -> anyhow::Result<()> {
+    pub(crate) fn write_html(&self, path: &Path) -> anyhow::Result<()> {
         fs::write(path, html::page(self)).with_context(|| format!("cannot write {}", path.display()))?;
         note(format_args!("Report written to {}", path.display()));
         Ok(())
@@ -91,7 +91,7 @@ impl Results {
 }
 
 /// Checks that a new file can be created at `path`, so that a typing error does not waste a run.
-pub fn check_directory(path: &Path) -> anyhow::Result<()> {
+pub(crate) fn check_directory(path: &Path) -> anyhow::Result<()> {
     if !path.exists() {
         tempfile::tempfile_in(Path::new(".").join(path).with_file_name(""))
             .with_context(|| format!("cannot write {}", path.display()))?;

@@ -7,21 +7,21 @@ const TOP: f64 = 10.0;
 const BOTTOM: f64 = 185.0;
 
 /// The points of one round.
-pub struct Curve {
+pub(crate) struct Curve {
     pub side: &'static str,
     pub points: Vec<(f64, f64)>,
 }
 
 /// The meaning of the horizontal axis.
 #[derive(Clone, Copy)]
-pub enum Across {
+pub(crate) enum Across {
     Seconds,
     /// 1 stands for the percentile 90, 2 for 99, and so on up to 4.
     Nines,
 }
 
 /// Returns a figure. Both axes begin at zero.
-pub fn figure(caption: &str, across: Across, lines: &[Curve]) -> String {
+pub(crate) fn figure(caption: &str, across: Across, lines: &[Curve]) -> String {
     let points = || lines.iter().flat_map(|line| &line.points);
     if lines.iter().all(|line| line.points.len() < 2) {
         return format!("<figure><figcaption>{caption}</figcaption><p>The run was too short for this plot.</p></figure>\n");

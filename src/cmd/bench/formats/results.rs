@@ -5,9 +5,9 @@ use crate::cmd::bench::{
     versus::{Comparison, Side},
 };
 
-pub const SIDE_NAMES: [&str; 2] = ["A", "B"];
+pub(crate) const SIDE_NAMES: [&str; 2] = ["A", "B"];
 /// All that a command has measured.
-pub enum Results {
+pub(crate) enum Results {
     /// One side with one round.
     Single(Side),
     Comparison(Box<Comparison>),
@@ -15,7 +15,7 @@ pub enum Results {
 }
 
 /// One load with its one or two sides.
-pub struct Section<'a> {
+pub(crate) struct Section<'a> {
     pub title: String,
     pub arguments: Option<&'a str>,
     pub sides: Vec<&'a Side>,
@@ -23,7 +23,7 @@ pub struct Section<'a> {
 
 impl Results {
     /// Returns one section for each load.
-    pub fn sections(&self) -> Vec<Section<'_>> {
+    pub(crate) fn sections(&self) -> Vec<Section<'_>> {
         match self {
             Self::Single(side) => vec![Section { title: side.runs[0].title(), arguments: None, sides: vec![side] }],
             Self::Comparison(both) => {

@@ -6,43 +6,43 @@ use bytes::Bytes;
 use prost::encoding::{WireType, encode_key, encode_varint, uint64};
 
 /// An encoded protobuf message. Fields are added by their numbers.
-pub struct Fields(Vec<u8>);
+pub(crate) struct Fields(Vec<u8>);
 
 /// Returns an empty message.
-pub fn fields() -> Fields {
+pub(crate) fn fields() -> Fields {
     Fields(Vec::new())
 }
 
 impl Fields {
     /// Adds a string or a message.
-    pub fn with(mut self, field: u32, content: impl AsRef<[u8]>) -> Fields {
+    pub(crate) fn with(mut self, field: u32, content: impl AsRef<[u8]>) -> Fields {
         encode_key(field, WireType::LengthDelimited, &mut self.0);
         encode_varint(content.as_ref().len() as u64, &mut self.0);
         self.0.extend_from_slice(content.as_ref());
         self
     }
 
-    pub fn number(mut self, field: u32, number: u64) -> Fields {
+    pub(crate) fn number(mut self, field: u32, number: u64) -> Fields {
         uint64::encode(field, &number, &mut self.0);
         self
     }
 
     /// Adds an entry of a map.
-    pub fn entry(self, field: u32, key: &str, value: impl AsRef<[u8]>) -> Fields {
+    pub(crate) fn entry(self, field: u32, key: &str, value: impl AsRef<[u8]>) -> Fields {
         self.with(field, fields().with(1, key).with(2, value))
     }
 
     /// Adds a time in seconds since the Unix epoch.
-    pub fn time(self, field: u32, seconds: u64) -> Fields {
+    pub(crate) fn time(self, field: u32, seconds: u64) -> Fields {
         self.micro_time(field, Duration::from_secs(seconds))
     }
 
-    pub fn micro_time(self, field: u32, time: Duration) -> Fields {
+    pub(crate) fn micro_time(self, field: u32, time: Duration) -> Fields {
         self.with(field, fields().number(1, time.as_secs()).number(2, u64::from(time.subsec_micros()) * 1000))
     }
 
     /// Returns this object as it is stored.
-    pub fn stored(self, api_version: &str, kind: &str) -> Bytes {
+    pub(crate) fn stored(self, api_version: &str, kind: &str) -> Bytes {
         Fields(b"k8s\0".to_vec()).entry(1, api_version, kind).with(2, self).with(3, "").with(4, "").0.into()
     }
 }

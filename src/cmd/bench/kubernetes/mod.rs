@@ -65,7 +65,7 @@ const API_SERVERS_MAX: usize = 1000;
 /// Act as the API servers of a Kubernetes cluster: node leases, pod churn, lists and watches
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench kubernetes --pods 15000 --clients 100 --duration 1m")]
-pub struct KubernetesArgs {
+pub(crate) struct KubernetesArgs {
     /// Nodes, each with a lease object
     #[arg(long, default_value_t = 100)]
     nodes: usize,
@@ -109,7 +109,7 @@ struct Cluster<'a> {
 }
 
 impl KubernetesArgs {
-    pub async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
+    pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check("--nodes", self.nodes, OBJECTS_MAX)?;
         check("--pods", self.pods, OBJECTS_MAX)?;
         check("--api-servers", self.api_servers, API_SERVERS_MAX)?;

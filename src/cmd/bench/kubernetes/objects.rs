@@ -27,7 +27,7 @@ const CONDITIONS: [&str; 5] = ["PodScheduled", "PodReadyToStartContainers", "Ini
 
 /// The life of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Stage {
+pub(crate) enum Stage {
     Pending,
     Bound,
     Running,
@@ -37,7 +37,7 @@ pub enum Stage {
 
 /// A pod. Its content is derived from these numbers.
 #[derive(Clone, Copy, Debug)]
-pub struct Pod {
+pub(crate) struct Pod {
     pub stage: Stage,
     /// Seeds of the random parts.
     own: u64,
@@ -49,7 +49,7 @@ pub struct Pod {
 
 impl Pod {
     /// Returns pod number `n` of a cluster with `nodes` nodes.
-    pub fn running(seed: u64, n: u64, nodes: u64) -> Pod {
+    pub(crate) fn running(seed: u64, n: u64, nodes: u64) -> Pod {
         let own = draw(draw(seed, 0), n);
         Pod {
             stage: Stage::Running,
@@ -62,7 +62,7 @@ impl Pod {
     }
 
     /// Returns the pod after its next change. A deleted pod is replaced by a new one.
-    pub fn next(self) -> Pod {
+    pub(crate) fn next(self) -> Pod {
         match self.stage {
             Stage::Pending => Pod { stage: Stage::Bound, ..self },
             Stage::Bound => Pod { stage: Stage::Running, ..self },
@@ -72,16 +72,16 @@ impl Pod {
         }
     }
 
-    pub fn namespace(&self) -> String {
+    pub(crate) fn namespace(&self) -> String {
         format!("{}-{}", word(self.namespace), suffix(self.namespace, 4))
     }
 
     /// Returns the key without the prefix.
-    pub fn path(&self) -> String {
+    pub(crate) fn path(&self) -> String {
         format!("pods/{}/{}", self.namespace(), self.name())
     }
 
-    pub fn value(&self) -> Bytes {
+    pub(crate) fn value(&self) -> Bytes {
         let containers: Vec<Container> =
             (0..=self.deployment % 3 / 2).map(|n| Container::new(draw(self.deployment, 10 + n))).collect();
         fields()
@@ -92,7 +92,7 @@ impl Pod {
     }
 
     /// Returns the path and the value of an event about this pod.
-    pub fn event(&self, seed: u64) -> (String, Bytes) {
+    pub(crate) fn event(&self, seed: u64) -> (String, Bytes) {
         let (namespace, pod, node, time) = (self.namespace(), self.name(), node_name(self.node()), now().as_secs());
         let container = Container::new(draw(self.deployment, 10));
         let name = format!("{pod}.{seed:016x}");
@@ -214,7 +214,7 @@ impl Pod {
 }
 
 /// Returns the path and the value of a node's lease, renewed now.
-pub fn node_lease(node: u64) -> (String, Bytes) {
+pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
     const API_VERSION: &str = "coordination.k8s.io/v1";
     let (name, node_uid, seed) = (node_name(node), uid(draw(node, 1)), draw(node, 2));
     let owned = format!(

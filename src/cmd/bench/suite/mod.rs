@@ -19,7 +19,7 @@ use super::{
 use crate::cmd::support::{error::note, signals::Signals};
 use servers::Servers;
 
-pub const REPORT_DEFAULT: &str = "bench-report.html";
+pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);
 
 /// The names of the loads, with their arguments.
@@ -47,7 +47,7 @@ const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
 /// default 3s. The HTML report is written to --report, by default bench-report.html.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  quorate bench suite --vs etcd\n  quorate bench suite --vs etcd --members 3 --only get")]
-pub struct SuiteArgs {
+pub(crate) struct SuiteArgs {
     /// Members on each side
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]
     members: u32,
@@ -61,7 +61,7 @@ pub struct SuiteArgs {
 
 /// The results of all loads.
 #[derive(Serialize)]
-pub struct Suite {
+pub(crate) struct Suite {
     /// The servers of both sides.
     pub a: String,
     pub b: String,
@@ -74,7 +74,7 @@ pub struct Suite {
 
 /// The results of one load.
 #[derive(Serialize)]
-pub struct LoadResult {
+pub(crate) struct LoadResult {
     pub name: &'static str,
     pub arguments: &'static str,
     #[serde(flatten)]
@@ -83,7 +83,7 @@ pub struct LoadResult {
 
 impl SuiteArgs {
     /// Runs the loads. After a failure or a signal, the results of the complete loads are kept.
-    pub async fn run(&self, shared: &Shared) -> anyhow::Result<Suite> {
+    pub(crate) async fn run(&self, shared: &Shared) -> anyhow::Result<Suite> {
         let [command] = &shared.vs[..] else {
             bail!("suite needs one server to compare with: give a command, such as --vs etcd")
         };
@@ -147,7 +147,7 @@ impl SuiteArgs {
 
 impl Suite {
     /// Returns the medians as a table.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut out =
             format!("A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n", self.a, self.b, self.members);
         out += "Load                per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";

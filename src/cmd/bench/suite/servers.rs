@@ -29,7 +29,7 @@ const PROBE_PAUSE: Duration = Duration::from_millis(50);
 /// Lines of its log that are shown for a server that does not start.
 const LOG_LINES: usize = 5;
 
-pub struct Servers {
+pub(crate) struct Servers {
     /// The leader is first, so that a single client does the same work on both sides.
     pub endpoints: Vec<Endpoint>,
     /// The version that the members report.
@@ -47,7 +47,7 @@ struct Member {
 
 impl Servers {
     /// Starts members with a shell `command`, or else with this program, and waits until they serve.
-    pub async fn start(command: Option<&str>, members: u32, parent: &Path) -> anyhow::Result<Servers> {
+    pub(crate) async fn start(command: Option<&str>, members: u32, parent: &Path) -> anyhow::Result<Servers> {
         let context = || format!("cannot start {}", command.unwrap_or("quorate"));
         let mut starts = 1;
         loop {

@@ -11,17 +11,17 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 /// The watch id of refusals, and of progress notifications on request.
-pub const NO_WATCH: i64 = -1;
+pub(crate) const NO_WATCH: i64 = -1;
 
 /// What the watchers of one stream share.
-pub struct ClientStream {
+pub(crate) struct ClientStream {
     pub proxy: Arc<Proxy>,
     pub call: Call,
     pub responses: mpsc::Sender<Result<Bytes, Status>>,
 }
 
 impl ClientStream {
-    pub async fn send(&self, response: &WatchResponse) -> Result<(), Status> {
+    pub(crate) async fn send(&self, response: &WatchResponse) -> Result<(), Status> {
         self.responses.send(Ok(encode(response))).await.map_err(|_| Status::cancelled("the client is gone"))
     }
 }

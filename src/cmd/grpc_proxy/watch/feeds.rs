@@ -31,7 +31,7 @@ const RESPONSE_OVERHEAD_BYTES: usize = 512;
 type Received = Result<Arc<WatchResponse>, Status>;
 
 #[derive(Default)]
-pub struct Feeds {
+pub(crate) struct Feeds {
     topics: Mutex<HashMap<Topic, Vec<Feed>>>,
     next_id: AtomicU64,
     responses_saved: AtomicU64,
@@ -39,7 +39,7 @@ pub struct Feeds {
 
 /// Feeds with equal topics get the same events.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Topic {
+pub(crate) struct Topic {
     pub member: String,
     pub caller: CallerMetadata,
     /// The request without its start revision.
@@ -48,7 +48,7 @@ pub struct Topic {
 
 /// How far a feed has got.
 #[derive(Clone, Copy)]
-pub struct Position {
+pub(crate) struct Position {
     /// The feed will deliver all revisions from this one on.
     next: i64,
     /// Whether it has caught up with the member.
@@ -56,7 +56,7 @@ pub struct Position {
 }
 
 impl Position {
-    pub fn new(next: i64, response: &WatchResponse) -> Self {
+    pub(crate) fn new(next: i64, response: &WatchResponse) -> Self {
         Self { next, is_current: next > response.header.unwrap_or_default().revision }
     }
 
@@ -86,7 +86,7 @@ struct Queue {
 }
 
 /// A watcher's end of its queue. The feed ends with its last subscription.
-pub struct Subscription {
+pub(crate) struct Subscription {
     feeds: Arc<Feeds>,
     topic: Topic,
     id: u64,
@@ -95,7 +95,7 @@ pub struct Subscription {
 
 impl Feeds {
     /// Makes a feed of a watch that the member has just created.
-    pub fn add(
+    pub(crate) fn add(
         self: &Arc<Self>,
         topic: Topic,
         position: Position,
@@ -120,12 +120,12 @@ impl Feeds {
 
     /// Ends the feeds from other members, so that their watchers resume at this member. A member
     /// that is cut off from the cluster keeps its watches open, but sends no events.
-    pub fn keep_only(&self, member: &str) {
+    pub(crate) fn keep_only(&self, member: &str) {
         self.topics.lock().retain(|topic, _| topic.member == member);
     }
 
     /// Returns the watches that merging saves the cluster now, and the responses that it has saved.
-    pub fn savings(&self) -> (u64, u64) {
+    pub(crate) fn savings(&self) -> (u64, u64) {
         let watches = self.topics.lock().values().flatten().map(|feed| feed.queues.len() as u64 - 1).sum();
         (watches, self.responses_saved.load(Ordering::Relaxed))
     }
@@ -183,12 +183,12 @@ fn merge(feeds: &mut [Feed], from: usize) {
 
 impl Subscription {
     /// Returns the next response. Cancel-safe.
-    pub async fn next(&mut self) -> Received {
+    pub(crate) async fn next(&mut self) -> Received {
         self.receiver.recv().await.map_or_else(|| Err(Status::unavailable("the feed has ended")), |(received, _)| received)
     }
 
     /// Asks the member for a progress notification.
-    pub fn ask_progress(&self) {
+    pub(crate) fn ask_progress(&self) {
         let request = encode(&WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) });
         // All feeds of the topic ask, since they may be merged meanwhile. A full channel has asked.
         self.feeds.change(&self.topic, |feeds| feeds.iter().for_each(|feed| drop(feed.requests.try_send(request.clone()))));
@@ -202,7 +202,7 @@ impl Drop for Subscription {
 }
 
 /// Returns the revision up to which a watch is complete with this response.
-pub fn last_revision(response: &WatchResponse) -> i64 {
+pub(crate) fn last_revision(response: &WatchResponse) -> i64 {
     let last = response.events.last().and_then(|event| event.kv.as_ref());
     last.map_or(response.header.unwrap_or_default().revision, |pair| pair.mod_revision)
 }

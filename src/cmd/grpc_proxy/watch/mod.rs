@@ -32,7 +32,7 @@ use super::{
     wire::{Call, Responses, decode},
 };
 use client_stream::{ClientStream, NO_WATCH};
-pub use feeds::Feeds;
+pub(crate) use feeds::Feeds;
 use watcher::ProxyWatcher;
 
 /// Responses that wait for a client. Then its watchers wait.
@@ -41,7 +41,7 @@ const RESPONSES_MAX: usize = 16;
 const WATCHES_MAX: usize = 100_000;
 
 /// Serves a client's stream until the returned responses are dropped.
-pub fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> Responses {
+pub(crate) fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes>) -> Responses {
     // A feed may outlive the client that opened it.
     call.metadata.remove("grpc-timeout");
     let (responses, receiver) = mpsc::channel(RESPONSES_MAX);

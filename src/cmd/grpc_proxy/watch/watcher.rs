@@ -21,7 +21,7 @@ use crate::cmd::grpc_proxy::{
 /// Size of a fragment, if the client asks for fragments. A larger event is sent alone.
 const FRAGMENT_BYTES: usize = 1024 * 1024;
 
-pub struct ProxyWatcher {
+pub(crate) struct ProxyWatcher {
     client: Arc<ClientStream>,
     /// Its start revision is the next one to deliver.
     request: WatchCreateRequest,
@@ -31,13 +31,13 @@ pub struct ProxyWatcher {
 }
 
 impl ProxyWatcher {
-    pub fn new(client: Arc<ClientStream>, mut request: WatchCreateRequest) -> Self {
+    pub(crate) fn new(client: Arc<ClientStream>, mut request: WatchCreateRequest) -> Self {
         client.proxy.namespace.add_to_range(&mut request.key, &mut request.range_end);
         Self { client, request, header: None, awaits_progress: false }
     }
 
     /// Creates the watch at the member. Returns its response, and a subscription unless it refuses.
-    pub async fn subscribe(&mut self) -> Result<(WatchResponse, Option<Subscription>), Status> {
+    pub(crate) async fn subscribe(&mut self) -> Result<(WatchResponse, Option<Subscription>), Status> {
         let ClientStream { proxy, call, .. } = &*self.client;
         let create = WatchCreateRequest { watch_id: 0, fragment: false, ..self.request.clone() };
         let first = encode(&WatchRequest { request_union: Some(RequestUnion::CreateRequest(create.clone())) });
@@ -64,7 +64,11 @@ impl ProxyWatcher {
     }
 
     /// Delivers responses until the watch is cancelled. Returns the response that reports this.
-    pub async fn run(mut self, mut subscription: Subscription, mut control: mpsc::Receiver<()>) -> Result<WatchResponse, Status> {
+    pub(crate) async fn run(
+        mut self,
+        mut subscription: Subscription,
+        mut control: mpsc::Receiver<()>,
+    ) -> Result<WatchResponse, Status> {
         let watch_id = self.request.watch_id;
         loop {
             let received = tokio::select! {

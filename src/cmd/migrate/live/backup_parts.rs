@@ -22,7 +22,7 @@ const KEPT_REVISIONS_MAX: i64 = 100_000;
 
 /// A part of a backup.
 #[derive(Debug)]
-pub enum BackupPart {
+pub(crate) enum BackupPart {
     Records(Chunk),
     Kept(Kept),
     /// All records up to this compact revision have been sent.
@@ -30,7 +30,7 @@ pub enum BackupPart {
 }
 
 /// Reads a backup for a target.
-pub struct BackupReader<'a> {
+pub(crate) struct BackupReader<'a> {
     pub backup: &'a BackupContents,
     /// The last record that the target has, and its current revision.
     pub received: Position,
@@ -53,7 +53,7 @@ impl BackupReader<'_> {
     ///
     /// # Errors
     /// If the backup cannot be read or is damaged.
-    pub fn run(&self) -> Result<bool, BackupError> {
+    pub(crate) fn run(&self) -> Result<bool, BackupError> {
         let compact = self.backup.compact_revision()?;
         if self.gaps_until > self.current.max(compact) {
             return Ok(false);

@@ -43,7 +43,7 @@ struct Contents {
 }
 
 /// The target has the data of the backup, and is watched from there on.
-pub struct DataCheck {
+pub(crate) struct DataCheck {
     watch: ResumableWatch,
     /// The last record of the target that was compared.
     compared: Position,
@@ -60,7 +60,7 @@ impl DataCheck {
     ///
     /// # Errors
     /// The clusters differ, or one of them does not answer.
-    pub async fn begin(copy: &mut Copy) -> Result<Self, CliError> {
+    pub(crate) async fn begin(copy: &mut Copy) -> Result<Self, CliError> {
         for _ in 0..BACKUP_ATTEMPTS {
             let revision = copy.source.revision().await?;
             copy.reach(revision).await?;
@@ -89,7 +89,7 @@ impl DataCheck {
     ///
     /// # Errors
     /// The clusters differ, or the history was compacted.
-    pub async fn reach(&mut self, copy: &mut Copy, revision: i64) -> Result<(), CliError> {
+    pub(crate) async fn reach(&mut self, copy: &mut Copy, revision: i64) -> Result<(), CliError> {
         let client = copy.target.client();
         while self.complete < revision {
             if !self.watch.is_open() {
@@ -119,7 +119,7 @@ impl DataCheck {
     ///
     /// # Errors
     /// Like [`Self::reach`].
-    pub fn finish(&self, copy: &Copy, revision: i64) -> Result<(), CliError> {
+    pub(crate) fn finish(&self, copy: &Copy, revision: i64) -> Result<(), CliError> {
         match &copy.sent {
             Some(sent) if sent.is_empty() && self.complete == revision => Ok(()),
             Some(_) => Err(differ(revision)),
@@ -139,7 +139,7 @@ impl DataCheck {
     }
 
     /// Returns the source's leases with their keys.
-    pub async fn leases(&self, source: &Source) -> Result<Vec<Lease>, CliError> {
+    pub(crate) async fn leases(&self, source: &Source) -> Result<Vec<Lease>, CliError> {
         let mut leases: BTreeMap<i64, Lease> = source.leases(&self.granted_secs).await?;
         for (key, id) in &self.attached {
             // A key whose lease does not exist stays without expiry, as in etcd.

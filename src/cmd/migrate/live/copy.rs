@@ -30,9 +30,9 @@ const FAR_BEHIND: i64 = 20_000;
 /// Parts that are read ahead from a backup.
 const PARTS_AHEAD: usize = 2;
 /// Failed backups in a row after which the command gives up.
-pub const BACKUP_ATTEMPTS: u32 = 10;
+pub(crate) const BACKUP_ATTEMPTS: u32 = 10;
 
-pub struct Copy {
+pub(crate) struct Copy {
     pub source: Source,
     pub target: Target,
     /// Where backups are saved.
@@ -47,12 +47,12 @@ pub struct Copy {
 }
 
 impl Copy {
-    pub fn new(source: Source, target: Target, directory: PathBuf) -> Self {
+    pub(crate) fn new(source: Source, target: Target, directory: PathBuf) -> Self {
         Self { source, target, directory, watch: ResumableWatch::default(), sent: None, has_backup: false, has_users: false }
     }
 
     /// Copies until the target has this revision.
-    pub async fn reach(&mut self, revision: i64) -> Result<(), CliError> {
+    pub(crate) async fn reach(&mut self, revision: i64) -> Result<(), CliError> {
         while self.target.state.revision < revision {
             self.advance(Duration::MAX).await?;
         }
@@ -60,7 +60,7 @@ impl Copy {
     }
 
     /// Copies the next part. Waits up to `idle` for it.
-    pub async fn advance(&mut self, idle: Duration) -> Result<(), CliError> {
+    pub(crate) async fn advance(&mut self, idle: Duration) -> Result<(), CliError> {
         if !self.watch.is_open() {
             let (revision, state) = (self.source.revision().await?, &self.target.state);
             let compact = self.source.compact_revision(state.compact_revision).await?;
@@ -85,7 +85,7 @@ impl Copy {
     }
 
     /// Brings the compact revision, users and roles up to date.
-    pub async fn copy_settings(&mut self) -> Result<(), CliError> {
+    pub(crate) async fn copy_settings(&mut self) -> Result<(), CliError> {
         let state = &self.target.state;
         let (revision, known) = (state.revision, state.compact_revision);
         let compact = self.source.compact_revision(known).await?;
@@ -113,7 +113,7 @@ impl Copy {
     }
 
     /// Makes [`Self::copy_settings`] copy users even if it is unknown whether they have changed.
-    pub fn distrust_users(&mut self) {
+    pub(crate) fn distrust_users(&mut self) {
         self.has_users = false;
     }
 
@@ -173,7 +173,7 @@ impl Copy {
 }
 
 /// Returns what identifies a record with its value.
-pub fn position_and_hash(record: &Record) -> (Position, u32) {
+pub(crate) fn position_and_hash(record: &Record) -> (Position, u32) {
     let hash = crc32c::crc32c_append(crc32c::crc32c(&record.revision), &record.value);
     (position(record).unwrap_or_default(), hash)
 }

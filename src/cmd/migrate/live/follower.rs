@@ -26,7 +26,7 @@ use quorate_core::offline::backup::record;
 
 /// Why a watch has ended. Another one may succeed.
 #[derive(Debug)]
-pub enum Lost {
+pub(crate) enum Lost {
     Connection(String),
     /// The source has compacted the next revision.
     Compacted,
@@ -46,16 +46,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// A watch over all keys that can be opened again.
 #[derive(Default)]
-pub struct ResumableWatch(Option<Follower>);
+pub(crate) struct ResumableWatch(Option<Follower>);
 
 impl ResumableWatch {
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.0.is_some()
     }
 
     /// Opens the watch, if the cluster allows it. `received` is the last known record, and `complete` the last
     /// revision whose records are all known.
-    pub async fn open(&mut self, client: &Client, received: Position, complete: i64) {
+    pub(crate) async fn open(&mut self, client: &Client, received: Position, complete: i64) {
         match Follower::open(client, received, complete).await {
             Ok(follower) => self.0 = Some(follower),
             Err(error) => fail_over(client, &format!("Cannot watch all keys: {error}")).await,
@@ -66,7 +66,7 @@ impl ResumableWatch {
     ///
     /// # Errors
     /// A revision is missing.
-    pub async fn next(&mut self, client: &Client) -> Result<Result<Chunk, Lost>, CliError> {
+    pub(crate) async fn next(&mut self, client: &Client) -> Result<Result<Chunk, Lost>, CliError> {
         let next = self.0.as_mut().expect("the watch is open").next().await?;
         if let Err(lost) = &next {
             self.0 = None;
@@ -127,7 +127,7 @@ impl Follower {
 }
 
 /// Converts events to records. Events of one revision come in the order of their sub-revisions.
-pub struct EventReader {
+pub(crate) struct EventReader {
     /// The last event.
     last: Position,
     /// The target has the records up to here.
@@ -136,7 +136,7 @@ pub struct EventReader {
 
 impl EventReader {
     /// For a watch from the revision after `complete`. The target has the records up to `received`.
-    pub fn new(received: Position, complete: i64) -> Self {
+    pub(crate) fn new(received: Position, complete: i64) -> Self {
         Self { last: Position { main: complete, sub: 0 }, received }
     }
 
@@ -144,7 +144,7 @@ impl EventReader {
     ///
     /// # Errors
     /// If a revision is missing.
-    pub fn read(&mut self, reply: WatchResponse, chunk: &mut Chunk) -> Result<usize, CliError> {
+    pub(crate) fn read(&mut self, reply: WatchResponse, chunk: &mut Chunk) -> Result<usize, CliError> {
         let mut bytes = 0;
         for event in reply.events {
             let is_tombstone = event.r#type() == EventType::Delete;
@@ -180,7 +180,7 @@ fn next_position(last: Position, main: i64) -> Result<Position, CliError> {
 }
 
 /// Opens a watch. It lasts as long as the returned sender.
-pub async fn open_watch(
+pub(crate) async fn open_watch(
     client: &Client,
     watch: WatchCreateRequest,
 ) -> Result<(mpsc::Sender<WatchRequest>, Streaming<WatchResponse>), CliError> {
@@ -199,7 +199,7 @@ pub async fn open_watch(
     Ok((requests, replies.into_inner()))
 }
 
-pub fn refused(status: Status) -> CliError {
+pub(crate) fn refused(status: Status) -> CliError {
     RpcError::Status(Box::new(status)).into()
 }
 

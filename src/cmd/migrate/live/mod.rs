@@ -49,7 +49,7 @@ const LAG_MAX: Duration = Duration::from_secs(5);
 /// With --finish, the source refuses writes from then on, and the new cluster accepts them.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate live --from <list> [--finish | --abort | --status] [options]")]
-pub struct Args {
+pub(crate) struct Args {
     /// Addresses of the members to copy from, separated by commas
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     from: Vec<String>,
@@ -96,7 +96,7 @@ pub struct Args {
 }
 
 impl Args {
-    pub async fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         context.output()?;
         if self.from.is_empty() {
             return Err(CliError::bad_args("--from must name the cluster to copy from"));

@@ -34,7 +34,7 @@ use quorate_core::offline::backup::BackupContents;
 /// Requests for leases at a time.
 const LEASES_IN_FLIGHT: usize = 64;
 
-pub struct Source {
+pub(crate) struct Source {
     context: Context,
     client: Client,
     pub cluster_id: u64,
@@ -42,7 +42,7 @@ pub struct Source {
 
 impl Source {
     /// Connects to the cluster that the context's flags name.
-    pub async fn connect(context: Context) -> Result<Self, CliError> {
+    pub(crate) async fn connect(context: Context) -> Result<Self, CliError> {
         let client = Client::new(&context.global)?;
         // The first answer must come within the command's timeout, so that a mistyped address is noticed.
         let first = client.call(Retry::Idempotent, one_key(0), async |to, request| to.kv().range(request).await).await?;
@@ -51,13 +51,13 @@ impl Source {
     }
 
     /// Returns the current revision. Every write that was acknowledged before is in it.
-    pub async fn revision(&self) -> Result<i64, CliError> {
+    pub(crate) async fn revision(&self) -> Result<i64, CliError> {
         let reply = self.ask(one_key(0), async |to, request| to.kv().range(request).await).await?;
         Ok(reply.header.unwrap_or_default().revision)
     }
 
     /// Returns the compact revision, or -1. `known` is an earlier answer.
-    pub async fn compact_revision(&self, known: i64) -> Result<i64, CliError> {
+    pub(crate) async fn compact_revision(&self, known: i64) -> Result<i64, CliError> {
         match self.ask(one_key(known.max(1)), async |to, request| to.kv().range(request).await).await {
             Err(RpcError::Status(status)) if status.message() == rpc_error::REQUIRED_COMPACTED => {}
             Err(RpcError::Status(status)) if status.message() == rpc_error::REQUIRED_FUTURE => return Ok(known),
@@ -78,12 +78,12 @@ impl Source {
         Ok(known)
     }
 
-    pub fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
     /// Saves a backup of one member in `directory`. The file is removed when it is closed.
-    pub fn backup(&mut self, directory: &Path) -> impl Future<Output = Result<BackupContents, CliError>> + Send + use<> {
+    pub(crate) fn backup(&mut self, directory: &Path) -> impl Future<Output = Result<BackupContents, CliError>> + Send + use<> {
         let (context, directory) = (self.context.clone(), directory.to_owned());
         // The next attempt asks another member.
         self.context.global.endpoints.rotate_left(1);
@@ -97,7 +97,7 @@ impl Source {
 
     /// Returns whether authentication is enabled, and the revision of users and roles. `None` for etcd 3.4, which has no
     /// such request.
-    pub async fn users_version(&self) -> Result<Option<(bool, u64)>, CliError> {
+    pub(crate) async fn users_version(&self) -> Result<Option<(bool, u64)>, CliError> {
         match self.ask(AuthStatusRequest {}, async |to, request| to.auth().auth_status(request).await).await {
             Ok(status) => Ok(Some((status.enabled, status.auth_revision))),
             Err(error) if error.code() == Code::Unimplemented => Ok(None),
@@ -105,14 +105,14 @@ impl Source {
         }
     }
 
-    pub async fn has_users(&self) -> Result<bool, CliError> {
+    pub(crate) async fn has_users(&self) -> Result<bool, CliError> {
         let users = self.ask(AuthUserListRequest {}, async |to, request| to.auth().user_list(request).await).await?;
         let roles = self.ask(AuthRoleListRequest {}, async |to, request| to.auth().role_list(request).await).await?;
         Ok(!users.users.is_empty() || !roles.roles.is_empty())
     }
 
     /// Returns all leases, without their keys. `known` has the time to live of some, in seconds.
-    pub async fn leases(&self, known: &HashMap<i64, i64>) -> Result<BTreeMap<i64, Lease>, CliError> {
+    pub(crate) async fn leases(&self, known: &HashMap<i64, i64>) -> Result<BTreeMap<i64, Lease>, CliError> {
         let all = self.ask(LeaseLeasesRequest {}, async |to, request| to.lease().lease_leases(request).await).await?;
         let describe = async |id| {
             let granted_secs = match known.get(&id) {
@@ -135,7 +135,7 @@ impl Source {
     ///
     /// The alarm CORRUPT does that. But etcd allows deletes again when NOSPACE is raised for the first time after it, for
     /// example by a put. So NOSPACE is raised before.
-    pub async fn freeze(&self, session: u64) -> Result<(), CliError> {
+    pub(crate) async fn freeze(&self, session: u64) -> Result<(), CliError> {
         for kind in [AlarmType::Nospace, AlarmType::Corrupt] {
             self.alarm(AlarmAction::Activate, kind, session).await?;
         }
@@ -143,7 +143,7 @@ impl Source {
     }
 
     /// Allows changes again, unless another alarm forbids them.
-    pub async fn release(&self, session: u64) -> Result<(), CliError> {
+    pub(crate) async fn release(&self, session: u64) -> Result<(), CliError> {
         for kind in [AlarmType::Corrupt, AlarmType::Nospace] {
             self.alarm(AlarmAction::Deactivate, kind, session).await?;
         }
@@ -151,7 +151,7 @@ impl Source {
     }
 
     /// Returns the ids under which the alarm CORRUPT is raised.
-    pub async fn freezes(&self) -> Result<Vec<u64>, CliError> {
+    pub(crate) async fn freezes(&self) -> Result<Vec<u64>, CliError> {
         self.alarm(AlarmAction::Get, AlarmType::Corrupt, 0).await
     }
 

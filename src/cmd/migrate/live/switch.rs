@@ -28,11 +28,11 @@ const LAG_MAX: Duration = Duration::from_secs(3);
 const SLOW_ROUNDS_MAX: usize = 4;
 
 /// The remedy if the source cannot be released, because the target may be open.
-pub const STILL_FROZEN: &str = "The source may still refuse writes. Run `quorate migrate live --abort` as soon as both clusters answer. \
+pub(crate) const STILL_FROZEN: &str = "The source may still refuse writes. Run `quorate migrate live --abort` as soon as both clusters answer. \
     If the target is lost and no client has written to it, stop it permanently and run `quorate alarm disarm` on the source";
 
 /// Copies everything, and opens the target instead of the source. Gives up if changes would be refused for longer than `limit`.
-pub async fn finish(copy: &mut Copy, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
+pub(crate) async fn finish(copy: &mut Copy, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
     let prepared = tokio::select! {
         prepared = prepare(copy, limit) => prepared,
         () = signals.wait() => Err(interrupted()),
@@ -115,7 +115,7 @@ async fn open_target(copy: &mut Copy, comparison: &mut DataCheck) -> Result<(), 
 }
 
 /// Lets the source accept changes again. Returns `false` if the target is open already.
-pub async fn release(copy: &mut Copy) -> Result<bool, CliError> {
+pub(crate) async fn release(copy: &mut Copy) -> Result<bool, CliError> {
     let explain = |error: CliError| error.hint(STILL_FROZEN);
     // Another run may have begun a session.
     copy.target.refresh().await.map_err(explain)?;

@@ -15,11 +15,11 @@ use quorate_core::offline::backup::{position, record};
 use std::time::Duration;
 
 /// Bytes of records in one step.
-pub const CHUNK_BYTES: usize = 1 << 20;
+pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
 /// Records that follow on the last ones.
 #[derive(Debug, Default)]
-pub struct Chunk {
+pub(crate) struct Chunk {
     pub records: Vec<Record>,
     /// All records up to this revision have been read. 0 if that does not hold yet.
     pub complete: i64,
@@ -27,7 +27,7 @@ pub struct Chunk {
     pub gaps_until: i64,
 }
 
-pub struct Target {
+pub(crate) struct Target {
     client: Client,
     source_id: u64,
     session: u64,
@@ -38,7 +38,7 @@ pub struct Target {
 
 impl Target {
     /// Connects, and asks for the state of the migration.
-    pub async fn connect(global: &Global, source_id: u64) -> Result<Self, CliError> {
+    pub(crate) async fn connect(global: &Global, source_id: u64) -> Result<Self, CliError> {
         let client = Client::new(global)?;
         let asking = client.call(Retry::Idempotent, StatusRequest {}, async |to, request| to.migration().status(request).await);
         let state = asking.await.map_err(explain)?;
@@ -51,7 +51,7 @@ impl Target {
     }
 
     /// Asks for the state again.
-    pub async fn refresh(&mut self) -> Result<(), CliError> {
+    pub(crate) async fn refresh(&mut self) -> Result<(), CliError> {
         self.state = self
             .client
             .call(Retry::Idempotent, StatusRequest {}, async |to, request| to.migration().status(request).await)
@@ -60,7 +60,7 @@ impl Target {
     }
 
     /// Begins a session, which ends all others. Returns `false` if the migration is complete.
-    pub async fn begin(&mut self, freezes: bool) -> Result<bool, CliError> {
+    pub(crate) async fn begin(&mut self, freezes: bool) -> Result<bool, CliError> {
         let previous = self.state.session;
         (self.session, self.steps) = (rand::random::<u64>().max(1), 0);
         match self.try_step(Action::Begin(Begin { source: self.source_id, freezes, previous })).await {
@@ -71,16 +71,16 @@ impl Target {
     }
 
     /// The id under which this session freezes the source.
-    pub fn session(&self) -> u64 {
+    pub(crate) fn session(&self) -> u64 {
         self.session
     }
 
     /// The last record that was received.
-    pub fn received(&self) -> Position {
+    pub(crate) fn received(&self) -> Position {
         self.state.received.unwrap_or_default()
     }
 
-    pub async fn add(&mut self, chunk: Chunk) -> Result<(), CliError> {
+    pub(crate) async fn add(&mut self, chunk: Chunk) -> Result<(), CliError> {
         if chunk.records.is_empty() && chunk.complete <= self.state.revision {
             return Ok(());
         }
@@ -97,20 +97,20 @@ impl Target {
     }
 
     /// Makes the history up to `complete` readable, and that below `compact` unreadable.
-    pub async fn compact(&mut self, complete: i64, compact: i64) -> Result<(), CliError> {
+    pub(crate) async fn compact(&mut self, complete: i64, compact: i64) -> Result<(), CliError> {
         self.step(Action::Records(Records { after: Some(self.received()), complete, compact, ..Records::default() })).await
     }
 
-    pub async fn delete_unkept(&mut self, kept: Kept) -> Result<(), CliError> {
+    pub(crate) async fn delete_unkept(&mut self, kept: Kept) -> Result<(), CliError> {
         self.step(Action::Kept(kept)).await
     }
 
-    pub async fn set_users(&mut self, users: Users) -> Result<(), CliError> {
+    pub(crate) async fn set_users(&mut self, users: Users) -> Result<(), CliError> {
         self.step(Action::Users(users)).await
     }
 
     /// Replaces all leases.
-    pub async fn set_leases(&mut self, leases: Vec<Lease>) -> Result<(), CliError> {
+    pub(crate) async fn set_leases(&mut self, leases: Vec<Lease>) -> Result<(), CliError> {
         let mut next = Leases { first: true, leases: Vec::new() };
         let mut bytes = 0;
         for Lease { id, granted_secs, keys } in leases {
@@ -135,13 +135,13 @@ impl Target {
     }
 
     /// Opens the cluster for changes by clients.
-    pub async fn open(&mut self, revision: i64) -> Result<(), CliError> {
+    pub(crate) async fn open(&mut self, revision: i64) -> Result<(), CliError> {
         self.step(Action::Open(Open { revision })).await
     }
 
     /// Returns the hash of all keys with their history at a revision that the target has. Compacts the target like the
     /// source at that time. `None` if it was compacted further.
-    pub async fn hash_at(&mut self, revision: i64, compact: i64) -> Result<Option<u32>, CliError> {
+    pub(crate) async fn hash_at(&mut self, revision: i64, compact: i64) -> Result<Option<u32>, CliError> {
         // The member that answers has applied all steps then.
         self.refresh().await?;
         if compact > self.state.compact_revision {
@@ -158,7 +158,7 @@ impl Target {
         Ok(Some(hashing.await?.hash))
     }
 
-    pub fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
@@ -190,7 +190,7 @@ fn explain(error: RpcError) -> CliError {
 }
 
 /// Splits records into parts of about [`CHUNK_BYTES`].
-pub fn parts(records: Vec<Record>) -> Vec<Vec<Record>> {
+pub(crate) fn parts(records: Vec<Record>) -> Vec<Vec<Record>> {
     let (mut parts, mut bytes) = (vec![Vec::new()], 0);
     for record in records {
         let size = record.value.len() + record.revision.len();
@@ -205,7 +205,7 @@ pub fn parts(records: Vec<Record>) -> Vec<Vec<Record>> {
 }
 
 /// How long to try a request, also while a cluster elects a leader.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {

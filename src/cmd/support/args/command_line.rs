@@ -29,7 +29,7 @@ use std::{
 
 /// A parsed command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Line {
+pub(crate) struct Line {
     /// Names of the command and its subcommands, without the program's name.
     pub path: Vec<String>,
     /// Long names of the flags with their values, in the order of the command line.
@@ -44,7 +44,7 @@ pub struct Line {
 
 impl Line {
     /// Whether a flag was given.
-    pub fn has(&self, flag: &str) -> bool {
+    pub(crate) fn has(&self, flag: &str) -> bool {
         self.flags.iter().any(|(name, _)| name == flag)
     }
 
@@ -52,7 +52,7 @@ impl Line {
     ///
     /// # Errors
     /// A value that its flag refuses, or a missing argument: exit code 1.
-    pub fn fill<C: FromArgMatches>(&self, root: &Command) -> Result<C, CliError> {
+    pub(crate) fn fill<C: FromArgMatches>(&self, root: &Command) -> Result<C, CliError> {
         let matches = root.clone().try_get_matches_from(self.canonical(root));
         matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| mistake(&error))
     }
@@ -94,7 +94,7 @@ fn flag_with_value(name: &str, value: &OsStr) -> OsString {
 ///
 /// # Errors
 /// As [`read`] and [`Line::fill`].
-pub fn parse<C: Parser>(words: &[OsString]) -> Result<(Line, C), CliError> {
+pub(crate) fn parse<C: Parser>(words: &[OsString]) -> Result<(Line, C), CliError> {
     let mut root = C::command();
     root.build();
     let line = read(&root, Personality::Quorate, words)?;
@@ -108,7 +108,7 @@ pub fn parse<C: Parser>(words: &[OsString]) -> Result<(Line, C), CliError> {
 /// # Errors
 /// An unknown command or flag, a flag without its value, or a switch with an invalid truth value:
 /// exit code 1.
-pub fn read(root: &Command, personality: Personality, args: &[OsString]) -> Result<Line, CliError> {
+pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) -> Result<Line, CliError> {
     let mut path = Vec::new();
     let mut command = root;
     let mut args = args.to_vec();
@@ -155,7 +155,7 @@ pub fn read(root: &Command, personality: Personality, args: &[OsString]) -> Resu
 }
 
 /// The command at a path.
-pub fn command_at<'c>(root: &'c Command, path: &[String]) -> &'c Command {
+pub(crate) fn command_at<'c>(root: &'c Command, path: &[String]) -> &'c Command {
     path.iter().fold(root, |command, name| command.find_subcommand(name).expect("the path was read from these definitions"))
 }
 

@@ -23,7 +23,7 @@ const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 /// Flags of every client command.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = HEADING)]
-pub struct Global {
+pub(crate) struct Global {
     /// Addresses of the members, separated by commas; the next one is tried when one does not answer
     #[arg(long, value_name = "LIST", action = ArgAction::Append, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     pub endpoints: Vec<String>,
@@ -132,12 +132,12 @@ impl Global {
     ///
     /// # Errors
     /// As [`Line::fill`].
-    pub fn of_line(line: &Line) -> Result<Self, CliError> {
+    pub(crate) fn of_line(line: &Line) -> Result<Self, CliError> {
         Line { flags: flags_of(line), ..Line::default() }.fill(&Self::augment_args(Command::new("quorate")))
     }
 
     /// Whether a user is given without a password.
-    pub fn asks_for_password(&self) -> bool {
+    pub(crate) fn asks_for_password(&self) -> bool {
         !self.user.is_empty() && !self.user.contains(':') && self.password.is_empty()
     }
 
@@ -145,19 +145,19 @@ impl Global {
     ///
     /// # Errors
     /// An unknown name: exit code 4.
-    pub fn format(&self) -> Result<Format, CliError> {
+    pub(crate) fn format(&self) -> Result<Format, CliError> {
         Format::by_name(&self.write_out).ok_or_else(|| {
             CliError::new(Kind::Unsupported, "unsupported output format").hint("Choose fields, json, protobuf, simple or table")
         })
     }
 
     /// Largest request to send, in bytes.
-    pub fn request_bytes_max(&self) -> usize {
+    pub(crate) fn request_bytes_max(&self) -> usize {
         usize::try_from(self.max_request_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(REQUEST_BYTES_MAX)
     }
 
     /// Largest response to accept, in bytes.
-    pub fn response_bytes_max(&self) -> usize {
+    pub(crate) fn response_bytes_max(&self) -> usize {
         usize::try_from(self.max_recv_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(RESPONSE_BYTES_MAX)
     }
 
@@ -165,7 +165,7 @@ impl Global {
     ///
     /// # Errors
     /// The password cannot be read: exit code 128.
-    pub fn with_password(mut self, prompt: &str) -> Result<Self, CliError> {
+    pub(crate) fn with_password(mut self, prompt: &str) -> Result<Self, CliError> {
         if self.asks_for_password() {
             let asked = crate::cmd::support::terminal::ask_password(prompt);
             let password = asked.map_err(|error| CliError::bad_args(format!("failed to ask for the password: {error}")))?;
@@ -175,7 +175,7 @@ impl Global {
     }
 
     /// Whether endpoints without a scheme use TLS. Source: etcd's client.
-    pub fn tls_by_default(&self) -> bool {
+    pub(crate) fn tls_by_default(&self) -> bool {
         let has_files = [&self.cert, &self.key, &self.cacert].iter().any(|path| !path.is_empty());
         has_files || !self.insecure_transport || self.tls_domain().is_some()
     }
@@ -186,7 +186,7 @@ impl Global {
     /// # Errors
     /// A file that can't be read or used, or a certificate without its key: exit code 128. Source:
     /// etcdctl.
-    pub fn tls(&self) -> Result<ClientTls, CliError> {
+    pub(crate) fn tls(&self) -> Result<ClientTls, CliError> {
         let path = |text: &String| Some(PathBuf::from(text)).filter(|path| !path.as_os_str().is_empty());
         let identity = match (path(&self.cert), path(&self.key)) {
             (Some(cert), Some(key)) => Some(IdentityFiles { cert, key }),
@@ -216,7 +216,7 @@ impl Global {
     ///
     /// # Errors
     /// Exit code 128.
-    pub fn refuse_empty_files(&self, line: &Line) -> Result<(), CliError> {
+    pub(crate) fn refuse_empty_files(&self, line: &Line) -> Result<(), CliError> {
         for (flag, value) in [("cert", &self.cert), ("key", &self.key), ("cacert", &self.cacert)] {
             if value.is_empty() && line.has(flag) {
                 return Err(CliError::bad_args(format!("empty string is passed to --{flag} option")));
@@ -227,18 +227,18 @@ impl Global {
 }
 
 /// The definitions of the flags. Only the long help shows them.
-pub fn definitions() -> Vec<Arg> {
+pub(crate) fn definitions() -> Vec<Arg> {
     Global::augment_args(Command::new("")).get_arguments().map(|arg| arg.clone().hide_short_help(true)).collect()
 }
 
 /// The global flags among those of a line.
-pub fn flags_of(line: &Line) -> Vec<(String, OsString)> {
+pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
     let definitions = definitions();
     line.flags.iter().filter(|(name, _)| definitions.iter().any(|arg| arg.get_long() == Some(name))).cloned().collect()
 }
 
 /// Hides a global flag if the program does not have it.
-pub fn for_program(personality: Personality, arg: Arg) -> Arg {
+pub(crate) fn for_program(personality: Personality, arg: Arg) -> Arg {
     let is_ours = matches!(arg.get_long(), Some("output" | "decode"));
     if is_ours && personality != Personality::Quorate { arg.hide(true) } else { arg }
 }
@@ -252,7 +252,10 @@ fn flag_int(text: &str) -> Result<i64, crate::cmd::support::gotext::NumberError>
 ///
 /// # Errors
 /// A flag that is also set by its variable: exit code 1.
-pub fn add_environment(line: &mut Line, variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<String>, CliError> {
+pub(crate) fn add_environment(
+    line: &mut Line,
+    variables: impl Iterator<Item = (OsString, OsString)>,
+) -> Result<Vec<String>, CliError> {
     let definitions = definitions();
     let mut unknown = Vec::new();
     for (name, value) in variables {

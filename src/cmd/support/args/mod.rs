@@ -8,9 +8,9 @@
 //!
 //! Each command declares its flags in its own file. The table of server flags is `serve/flags.rs`.
 
-pub mod command_line;
-pub mod extensions;
-pub mod global;
-pub mod operands;
-pub mod unused_args;
-pub mod words;
+pub(crate) mod command_line;
+pub(crate) mod extensions;
+pub(crate) mod global;
+pub(crate) mod operands;
+pub(crate) mod unused_args;
+pub(crate) mod words;

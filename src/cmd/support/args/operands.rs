@@ -2,7 +2,7 @@
 
 /// A kind of thing in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Operand {
+pub(crate) enum Operand {
     Key,
     /// A prefix of keys that may be omitted.
     Prefix,
@@ -13,7 +13,7 @@ pub enum Operand {
 }
 
 /// Returns the kind of a command's argument at a position, counted from 0.
-pub fn operand(path: &[String], position: usize) -> Option<Operand> {
+pub(crate) fn operand(path: &[String], position: usize) -> Option<Operand> {
     let name = |at: usize| path.get(at).map_or("", String::as_str);
     Some(match (name(0), name(1), position) {
         ("get" | "del" | "watch" | "cp" | "mv", _, 0 | 1) => Operand::Key,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 /// Extra arguments. etcdctl ignores them for most commands, so they are accepted and hidden.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct UnusedArgs {
+pub(crate) struct UnusedArgs {
     /// Not used
     #[arg(hide = true, num_args = 0..)]
     pub args: Vec<OsString>,

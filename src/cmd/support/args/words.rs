@@ -11,7 +11,7 @@ use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 ///
 /// # Errors
 /// A double-quoted word with a wrong escape: exit code 3.
-pub fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
+pub(crate) fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
     let mut words = Vec::new();
     let mut rest = line.as_ref().trim_ascii_start();
     while let Some(first) = rest.first() {
@@ -39,7 +39,7 @@ pub fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
     Ok(words)
 }
 
-pub fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
+pub(crate) fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
     text.iter().position(is_separator).map(|at| (&text[..at], &text[at + 1..]))
 }
 

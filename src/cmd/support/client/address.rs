@@ -12,7 +12,7 @@ use quorate_core::{config::SrvDiscovery, startup::discovery};
 ///
 /// # Errors
 /// The DNS lookup fails: exit code 1.
-pub async fn discover_endpoints(global: &mut Global) -> Result<(), CliError> {
+pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliError> {
     if global.discovery_srv.is_empty() {
         return Ok(());
     }
@@ -44,7 +44,7 @@ fn usable(found: Vec<String>, insecure: bool) -> Vec<String> {
 ///
 /// # Errors
 /// A malformed address: exit code 1.
-pub fn address(endpoint: &str, by_default: bool) -> Result<String, CliError> {
+pub(crate) fn address(endpoint: &str, by_default: bool) -> Result<String, CliError> {
     if endpoint.starts_with("unix:") || endpoint.starts_with("unixs:") {
         return Ok(endpoint.to_owned());
     }

@@ -20,7 +20,7 @@ const REMEDIES: [(&str, &str); 6] = [
 
 impl Client {
     /// Makes the next connection count as the first one of a command.
-    pub fn begin_command(&self) {
+    pub(crate) fn begin_command(&self) {
         self.state.lock().has_response = false;
     }
 
@@ -29,7 +29,7 @@ impl Client {
     ///
     /// # Errors
     /// No endpoint can be dialed.
-    pub async fn check_reachable(&self) -> Result<(), RpcError> {
+    pub(crate) async fn check_reachable(&self) -> Result<(), RpcError> {
         {
             let mut state = self.state.lock();
             if !self.global.fails_fast || state.has_response || state.open.is_some() {

@@ -40,7 +40,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 32 * STREAM_WINDOW_BYTES;
 impl Client {
     /// Returns an open connection after at most one attempt for each endpoint.
     /// [`Client::last_error`] has the reason for a failure.
-    pub async fn connect_once(&self) -> Option<Connection> {
+    pub(crate) async fn connect_once(&self) -> Option<Connection> {
         let (at, connection) = self.choose_endpoint().await?;
         let login_error = self.attempt(at, self.log_in(&connection)).await;
         let mut state = self.state.lock();
@@ -59,7 +59,7 @@ impl Client {
     }
 
     /// Returns a connector to an endpoint, with this client's TLS settings.
-    pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
+    pub(crate) fn connector(&self, endpoint: &str) -> Result<Connector, String> {
         let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
         Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
     }

@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 
 /// Why a request has no response.
 #[derive(Debug)]
-pub enum RpcError {
+pub(crate) enum RpcError {
     /// The deadline has passed. `last` is the last connection error, if there was one.
     /// `advice` replaces etcdctl's text. With it, the error also reports an unreachable server early.
     Deadline { last: Option<String>, advice: Option<Advice> },
@@ -20,7 +20,7 @@ pub enum RpcError {
 
 impl RpcError {
     /// The status code; `DeadlineExceeded` after the deadline.
-    pub fn code(&self) -> Code {
+    pub(crate) fn code(&self) -> Code {
         match self {
             Self::Deadline { .. } => Code::DeadlineExceeded,
             Self::Status(status) | Self::Login(status) => rpc_error::code(status),
@@ -53,13 +53,13 @@ impl From<RpcError> for CliError {
 
 /// A failure in the user's terms.
 #[derive(Debug)]
-pub struct Advice {
+pub(crate) struct Advice {
     pub problem: String,
     pub remedy: &'static str,
 }
 
 /// Converts the error of a call that etcd does not have.
-pub fn own_call_error(error: RpcError) -> CliError {
+pub(crate) fn own_call_error(error: RpcError) -> CliError {
     if error.code() == Code::Unimplemented {
         return CliError::new(Kind::Unsupported, "this command needs a current quorate server; etcd does not support it");
     }

@@ -18,7 +18,7 @@ const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 ///
 /// # Errors
 /// No complete and successful response arrives in time.
-pub async fn fetch_page(connector: &Connector, path: &str, within: Duration) -> anyhow::Result<Response<String>> {
+pub(crate) async fn fetch_page(connector: &Connector, path: &str, within: Duration) -> anyhow::Result<Response<String>> {
     let fetching = async {
         let (head, body) = send(connector, path).await?.into_parts();
         ensure!(head.status.is_success(), "{path}: {}", head.status);

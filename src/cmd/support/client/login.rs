@@ -33,7 +33,7 @@ const REFRESH_WITHOUT_TOKEN: [&str; 2] = ["etcdserver: user name not found", "et
 
 /// User name and password.
 #[derive(Clone)]
-pub struct User {
+pub(crate) struct User {
     name: String,
     password: String,
 }
@@ -46,7 +46,7 @@ impl std::fmt::Debug for User {
 
 /// The token that all requests of a client carry, and the user to get a new one for.
 #[derive(Clone, Debug, Default)]
-pub struct Login {
+pub(crate) struct Login {
     user: Option<User>,
     token: Arc<RwLock<Option<MetadataValue<Ascii>>>>,
 }
@@ -57,7 +57,7 @@ impl Login {
     ///
     /// # Errors
     /// The password cannot be read, or the token is malformed: exit code 128.
-    pub fn new(global: &Global) -> Result<Self, CliError> {
+    pub(crate) fn new(global: &Global) -> Result<Self, CliError> {
         // Without a name or a password there is no login. Source: etcd's client.
         let user = user(global)?.filter(|user| !user.name.is_empty() && !user.password.is_empty());
         if global.auth_jwt_token.is_empty() {
@@ -72,7 +72,7 @@ impl Login {
     ///
     /// # Errors
     /// The server refuses the login. Disabled authentication is no error.
-    pub async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
+    pub(crate) async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
         let Some(User { name, password }) = self.user.clone() else { return Ok(None) };
         let request = AuthenticateRequest { name, password };
         let answer = match AuthClient::new(channel).authenticate(request).await {
@@ -89,7 +89,7 @@ impl Login {
     }
 
     /// Whether a new token may help after this refusal.
-    pub fn can_refresh_token(&self, status: &Status) -> bool {
+    pub(crate) fn can_refresh_token(&self, status: &Status) -> bool {
         let text = status.message();
         let may_help = REFRESH.contains(&text) || (REFRESH_WITHOUT_TOKEN.contains(&text) && self.token.read().is_none());
         self.user.is_some() && may_help

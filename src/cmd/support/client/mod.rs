@@ -18,16 +18,16 @@ mod error;
 mod http_page;
 mod login;
 
-pub use error::{RpcError, own_call_error};
+pub(crate) use error::{RpcError, own_call_error};
 
 use super::{
     args::global::Global,
     error::{CliError, note},
     rpc_error,
 };
-pub use address::{address, discover_endpoints};
+pub(crate) use address::{address, discover_endpoints};
 use futures_util::future::BoxFuture;
-pub use http_page::fetch_page;
+pub(crate) use http_page::fetch_page;
 use login::Login;
 use parking_lot::Mutex;
 use quorate_core::security::tls::ClientTls;
@@ -58,7 +58,7 @@ const API_VERSION: &str = "3.7";
 
 /// When a request may be sent again after its response was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Retry {
+pub(crate) enum Retry {
     /// Always: a repetition has no further effect.
     Idempotent,
     /// Never, unless the server certainly did not process it.
@@ -67,7 +67,7 @@ pub enum Retry {
 
 /// A client of a cluster. It connects at the first request. Clones share the connection.
 #[derive(Clone, Debug)]
-pub struct Client {
+pub(crate) struct Client {
     endpoints: Vec<String>,
     tls: Option<Arc<ClientTls>>,
     global: Global,
@@ -92,7 +92,7 @@ struct State {
 
 /// An open connection to one endpoint.
 #[derive(Clone, Debug)]
-pub struct Connection {
+pub(crate) struct Connection {
     channel: Channel,
     login: Login,
     request_bytes_max: usize,
@@ -103,7 +103,7 @@ macro_rules! services {
     ($($(#[$doc:meta])* $name:ident: $client:ident),+ $(,)?) => {
         impl Connection {
             $($(#[$doc])*
-            pub fn $name(self) -> $client<InterceptedService<Channel, Login>> {
+            pub(crate) fn $name(self) -> $client<InterceptedService<Channel, Login>> {
                 $client::with_interceptor(self.channel, self.login)
                     .max_encoding_message_size(self.request_bytes_max)
                     .max_decoding_message_size(self.response_bytes_max)
@@ -140,7 +140,7 @@ impl Client {
     ///
     /// # Errors
     /// A malformed endpoint: exit code 1. An unusable TLS file: exit code 128.
-    pub fn new(global: &Global) -> Result<Self, CliError> {
+    pub(crate) fn new(global: &Global) -> Result<Self, CliError> {
         Self::of(global, global.endpoints.clone())
     }
 
@@ -148,7 +148,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::new`].
-    pub fn for_endpoint(global: &Global, endpoint: &str) -> Result<Self, CliError> {
+    pub(crate) fn for_endpoint(global: &Global, endpoint: &str) -> Result<Self, CliError> {
         Self::of(global, vec![endpoint.to_owned()])
     }
 
@@ -162,12 +162,12 @@ impl Client {
         Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Arc::default() })
     }
 
-    pub fn has_other_endpoints(&self) -> bool {
+    pub(crate) fn has_other_endpoints(&self) -> bool {
         self.endpoints.len() > 1
     }
 
     /// The deadline of a command that starts now.
-    pub fn deadline(&self) -> Instant {
+    pub(crate) fn deadline(&self) -> Instant {
         Instant::now() + self.global.command_timeout
     }
 
@@ -175,7 +175,7 @@ impl Client {
     ///
     /// # Errors
     /// [`RpcError`].
-    pub async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, RpcError>
+    pub(crate) async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, RpcError>
     where
         Q: Clone + Sync,
         A: Send,
@@ -190,7 +190,7 @@ impl Client {
     ///
     /// # Errors
     /// [`RpcError`].
-    pub async fn call_until<Q, A, F, Fut>(
+    pub(crate) async fn call_until<Q, A, F, Fut>(
         &self,
         deadline: Option<Instant>,
         retry: Retry,
@@ -286,7 +286,7 @@ impl Client {
     ///
     /// # Errors
     /// [`RpcError::Deadline`].
-    pub async fn connection(&self, deadline: Instant) -> Result<Connection, RpcError> {
+    pub(crate) async fn connection(&self, deadline: Instant) -> Result<Connection, RpcError> {
         let connecting = async {
             self.check_reachable().await?;
             Ok(self.connection_without_deadline().await)
@@ -295,7 +295,7 @@ impl Client {
     }
 
     /// As [`Client::connection`], without a deadline.
-    pub async fn connection_without_deadline(&self) -> Connection {
+    pub(crate) async fn connection_without_deadline(&self) -> Connection {
         let mut pause = RETRY_PAUSE;
         loop {
             if let Some(connection) = self.state.lock().open.clone() {
@@ -310,17 +310,17 @@ impl Client {
     }
 
     /// Why the server refused the login on the open connection.
-    pub fn login_error(&self) -> Option<Status> {
+    pub(crate) fn login_error(&self) -> Option<Status> {
         self.state.lock().login_error.clone()
     }
 
     /// Whether a new login may help after this refusal.
-    pub fn can_refresh_token(&self, status: &Status) -> bool {
+    pub(crate) fn can_refresh_token(&self, status: &Status) -> bool {
         self.login.can_refresh_token(status)
     }
 
     /// Drops the open connection. The same endpoint is dialed again, with a new login.
-    pub fn reconnect(&self, reason: &str) {
+    pub(crate) fn reconnect(&self, reason: &str) {
         let mut state = self.state.lock();
         if state.open.take().is_some() {
             let at = state.next % self.endpoints.len();
@@ -329,7 +329,7 @@ impl Client {
     }
 
     /// Drops the open connection. The next endpoint is dialed instead.
-    pub fn fail_over(&self, reason: &str) {
+    pub(crate) fn fail_over(&self, reason: &str) {
         let mut state = self.state.lock();
         if state.open.take().is_some() {
             let at = state.next % self.endpoints.len();
@@ -339,7 +339,7 @@ impl Client {
     }
 
     /// The last connection error.
-    pub fn last_error(&self) -> Option<String> {
+    pub(crate) fn last_error(&self) -> Option<String> {
         self.state.lock().last_error.clone()
     }
 
@@ -361,7 +361,7 @@ fn announce_version<T>(request: &mut Request<T>) {
 
 /// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member
 /// ends instead of going silent.
-pub fn require_leader<T>(request: &mut Request<T>) {
+pub(crate) fn require_leader<T>(request: &mut Request<T>) {
     announce_version(request);
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
 }

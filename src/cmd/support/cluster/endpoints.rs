@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::MemberListRequest;
 ///
 /// # Errors
 /// The member list cannot be fetched: exit code 1.
-pub async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<String>, CliError> {
+pub(crate) async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<String>, CliError> {
     if !cluster {
         return Ok(context.global.endpoints.clone());
     }

@@ -4,7 +4,7 @@
 //! - [`status`] asks each member for its status. The result is a [`view::View`].
 //! - [`overview`] derives the quorum and the alarms from a view.
 
-pub mod endpoints;
-pub mod overview;
-pub mod status;
-pub mod view;
+pub(crate) mod endpoints;
+pub(crate) mod overview;
+pub(crate) mod status;
+pub(crate) mod view;

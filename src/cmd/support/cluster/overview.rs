@@ -9,7 +9,7 @@ use crate::cmd::support::error::{CliError, Kind};
 ///
 /// # Errors
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
-pub async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
+pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
     let status = collector.fetch(false).await?;
     let view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal =
@@ -25,14 +25,14 @@ pub async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
 
 /// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
 /// cannot be reached from here.
-pub fn has_quorum(view: &View) -> bool {
+pub(crate) fn has_quorum(view: &View) -> bool {
     let mut voters = view.members.iter().filter(|member| !member.is_learner).filter_map(|member| member.status());
     voters.any(|status| status.read_error.is_none())
 }
 
 /// Returns the active alarms as `(kind, member)`. They come from the members' status, because
 /// listing them needs a quorum.
-pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
+pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
     let errors = view.members.iter().filter_map(|member| member.status()).flat_map(|status| &status.errors);
     let alarms = errors.filter_map(|error| {
         let field = |name| error.split_whitespace().find_map(|word| word.strip_prefix(name));

@@ -21,7 +21,7 @@ use tonic::{Code, metadata::MetadataValue};
 
 /// The status of a cluster at one moment: the member list as received, and its assessment.
 #[derive(Clone, Debug)]
-pub struct ClusterStatus {
+pub(crate) struct ClusterStatus {
     pub reply: MemberListResponse,
     pub view: View,
     /// Whether [`StatusCollector::checking_removal_of`]'s member was removed from the cluster.
@@ -31,7 +31,7 @@ pub struct ClusterStatus {
 
 /// Fetches the cluster's status repeatedly, and learns the addresses of the members on the way.
 #[derive(Debug)]
-pub struct StatusCollector {
+pub(crate) struct StatusCollector {
     global: Global,
     /// Uses the endpoints of the command line and those that members have published, because the
     /// given endpoint may belong to the member that is removed.
@@ -47,7 +47,7 @@ impl StatusCollector {
     ///
     /// # Errors
     /// As [`Client::new`].
-    pub fn new(context: &Context) -> Result<Self, CliError> {
+    pub(crate) fn new(context: &Context) -> Result<Self, CliError> {
         let global = context.global.clone();
         let client = Client::new(&global)?;
         Ok(Self { endpoints: global.endpoints.clone(), global, client, failed_checks: BTreeMap::new(), possibly_removed: None })
@@ -55,13 +55,13 @@ impl StatusCollector {
 
     /// Also asks the server each time whether this member was removed: its id in hexadecimal, or
     /// its name.
-    pub fn checking_removal_of(mut self, member: Option<String>) -> Self {
+    pub(crate) fn checking_removal_of(mut self, member: Option<String>) -> Self {
         self.possibly_removed = member;
         self
     }
 
     /// The client of the whole cluster.
-    pub fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
@@ -69,7 +69,7 @@ impl StatusCollector {
     ///
     /// # Errors
     /// As [`Client::for_endpoint`].
-    pub fn client_of(&self, endpoint: &str) -> Result<Client, CliError> {
+    pub(crate) fn client_of(&self, endpoint: &str) -> Result<Client, CliError> {
         Client::for_endpoint(&self.global, endpoint)
     }
 
@@ -78,7 +78,7 @@ impl StatusCollector {
     ///
     /// # Errors
     /// The member list cannot be fetched.
-    pub async fn fetch(&mut self, linearizable: bool) -> Result<ClusterStatus, RpcError> {
+    pub(crate) async fn fetch(&mut self, linearizable: bool) -> Result<ClusterStatus, RpcError> {
         let request = MemberListRequest { linearizable };
         let was_removed = AtomicBool::new(false);
         let list = self
@@ -115,7 +115,10 @@ impl StatusCollector {
     ///
     /// # Errors
     /// One of them belongs to another cluster.
-    pub async fn with_given_endpoints(&self, ClusterStatus { reply, mut view, .. }: ClusterStatus) -> Result<View, CliError> {
+    pub(crate) async fn with_given_endpoints(
+        &self,
+        ClusterStatus { reply, mut view, .. }: ClusterStatus,
+    ) -> Result<View, CliError> {
         let urls = reply.members.iter().flat_map(|member| &member.client_ur_ls);
         let others = self.global.endpoints.iter().filter(|endpoint| !urls.clone().any(|url| names_url(endpoint, url)));
         let answers = join_all(others.map(|endpoint| fetch_status(&self.global, endpoint, false, self.client.deadline()))).await;

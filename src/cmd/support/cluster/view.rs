@@ -10,13 +10,13 @@ use std::{collections::BTreeMap, fmt};
 
 /// The members and their status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct View {
+pub(crate) struct View {
     pub members: Vec<MemberView>,
 }
 
 /// A member of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberView {
+pub(crate) struct MemberView {
     pub id: u64,
     /// Empty until the first start, when the member publishes its name.
     pub name: String,
@@ -30,7 +30,7 @@ pub struct MemberView {
 
 /// The result of asking a member for its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub(crate) enum Answer {
     /// There is no status, for this reason.
     Unreachable(String),
     Status(MemberStatus),
@@ -38,7 +38,7 @@ pub enum Answer {
 
 /// The status that a member reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemberStatus {
+pub(crate) struct MemberStatus {
     /// The client URL that answered.
     pub endpoint: String,
     /// Id of the leader that it follows, 0 for none.
@@ -64,19 +64,19 @@ pub struct MemberStatus {
 
 /// The number of voters, and how many of them are healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct VoteCount {
+pub(crate) struct VoteCount {
     pub voters: usize,
     pub healthy: usize,
 }
 
 impl VoteCount {
     /// The number of voters that must agree.
-    pub fn quorum(self) -> usize {
+    pub(crate) fn quorum(self) -> usize {
         self.voters / 2 + 1
     }
 
     /// Whether the healthy voters are a quorum.
-    pub fn has_quorum(self) -> bool {
+    pub(crate) fn has_quorum(self) -> bool {
         self.healthy >= self.quorum()
     }
 }
@@ -89,7 +89,7 @@ impl fmt::Display for VoteCount {
 
 /// The result of looking up a member by an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub(crate) enum Found {
     One(u64),
     Missing,
     /// Several members have this name.
@@ -98,12 +98,12 @@ pub enum Found {
 
 impl MemberView {
     /// Whether the member has been started at least once.
-    pub fn is_started(&self) -> bool {
+    pub(crate) fn is_started(&self) -> bool {
         !self.name.is_empty()
     }
 
     /// Its status, if it answered.
-    pub fn status(&self) -> Option<&MemberStatus> {
+    pub(crate) fn status(&self) -> Option<&MemberStatus> {
         match &self.answer {
             Answer::Status(status) => Some(status),
             Answer::Unreachable(_) => None,
@@ -111,24 +111,24 @@ impl MemberView {
     }
 
     /// Name and id for messages.
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         if self.is_started() { format!("{} ({:x})", self.name, self.id) } else { format!("{:x}", self.id) }
     }
 }
 
 impl View {
     /// The member of that id.
-    pub fn get(&self, id: u64) -> Option<&MemberView> {
+    pub(crate) fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
     }
 
     /// The members that vote.
-    pub fn voters(&self) -> impl Iterator<Item = &MemberView> {
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
     /// The voter that most of the answering voters follow.
-    pub fn leader(&self) -> Option<u64> {
+    pub(crate) fn leader(&self) -> Option<u64> {
         let mut votes = BTreeMap::<u64, (usize, u64)>::new();
         for status in self.voters().filter_map(MemberView::status) {
             let (count, term) = votes.entry(status.leader).or_default();
@@ -140,12 +140,12 @@ impl View {
     }
 
     /// Whether a member is healthy.
-    pub fn is_healthy(&self, member: &MemberView) -> bool {
+    pub(crate) fn is_healthy(&self, member: &MemberView) -> bool {
         self.problem(member).is_none()
     }
 
     /// Why a member is not healthy.
-    pub fn problem(&self, member: &MemberView) -> Option<String> {
+    pub(crate) fn problem(&self, member: &MemberView) -> Option<String> {
         match &member.answer {
             Answer::Unreachable(reason) => Some(reason.clone()),
             Answer::Status(MemberStatus { read_error: Some(read_error), .. }) => Some(read_error.clone()),
@@ -158,12 +158,12 @@ impl View {
     }
 
     /// The votes of the present members.
-    pub fn tally(&self) -> VoteCount {
+    pub(crate) fn tally(&self) -> VoteCount {
         VoteCount { voters: self.voters().count(), healthy: self.voters().filter(|voter| self.is_healthy(voter)).count() }
     }
 
     /// The votes after the removal of `member`.
-    pub fn tally_without(&self, member: &MemberView) -> VoteCount {
+    pub(crate) fn tally_without(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         if member.is_learner {
             return VoteCount { voters, healthy };
@@ -172,20 +172,20 @@ impl View {
     }
 
     /// The votes after the promotion of the learner `member`.
-    pub fn tally_with(&self, member: &MemberView) -> VoteCount {
+    pub(crate) fn tally_with(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         VoteCount { voters: voters + 1, healthy: healthy + usize::from(self.is_healthy(member)) }
     }
 
     /// The votes after adding a voter that has not been started.
-    pub fn tally_with_unstarted(&self) -> VoteCount {
+    pub(crate) fn tally_with_unstarted(&self) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         VoteCount { voters: voters + 1, healthy }
     }
 
     /// Index of the last committed entry: as the leader reports it, or else the highest that any
     /// member reports.
-    pub fn committed(&self) -> Option<u64> {
+    pub(crate) fn committed(&self) -> Option<u64> {
         let leader = self.leader().and_then(|id| self.get(id)?.status());
         leader
             .map(|status| status.committed)
@@ -193,12 +193,12 @@ impl View {
     }
 
     /// Number of committed entries that a member has yet to apply, if it answered.
-    pub fn lag(&self, member: &MemberView) -> Option<u64> {
+    pub(crate) fn lag(&self, member: &MemberView) -> Option<u64> {
         Some(self.committed()?.saturating_sub(member.status()?.applied))
     }
 
     /// Finds a member by its id in hexadecimal, or else by its name.
-    pub fn find(&self, text: &str) -> Found {
+    pub(crate) fn find(&self, text: &str) -> Found {
         if let Ok(id) = u64::from_str_radix(text, 16)
             && self.get(id).is_some()
         {

@@ -19,12 +19,12 @@ const UNITS: [(&str, i128); 8] = [
 ///
 /// # Errors
 /// As [`parse_nanos`].
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     parse_nanos(text).map(from_nanos)
 }
 
 /// Converts nanoseconds. A negative value becomes zero.
-pub fn from_nanos(nanos: i64) -> Duration {
+pub(crate) fn from_nanos(nanos: i64) -> Duration {
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
 }
 
@@ -32,7 +32,7 @@ pub fn from_nanos(nanos: i64) -> Duration {
 ///
 /// # Errors
 /// Go's text for what is wrong.
-pub fn parse_nanos(text: &str) -> Result<i64, String> {
+pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
     let invalid = || format!("time: invalid duration {}", quote(text.as_bytes()));
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
@@ -75,7 +75,7 @@ fn split_number(number: &str) -> Option<(i128, i128, i128)> {
 }
 
 /// Formats a duration in the largest unit in which it is at least one: `1.5ms`, `2m0.25s`.
-pub fn format_duration(duration: Duration) -> String {
+pub(crate) fn format_duration(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     match nanos {
         0 => "0s".to_owned(),

@@ -5,7 +5,7 @@ use std::{error::Error, fmt};
 
 /// Why a text is not a number, with the error text of Go.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NumberError {
+pub(crate) struct NumberError {
     function: &'static str,
     input: String,
     reason: &'static str,
@@ -27,7 +27,7 @@ impl Error for NumberError {}
 ///
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
-pub fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
+pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
     let fail = |reason| NumberError { function: "ParseInt", input: text.to_owned(), reason };
     let (negative, digits) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
@@ -43,12 +43,12 @@ pub fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
 ///
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
-pub fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
+pub(crate) fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
     magnitude(text, base).map_err(|reason| NumberError { function: "ParseUint", input: text.to_owned(), reason })
 }
 
 /// A lease id as Go's `%016x` prints it: sixteen characters, including the sign of a negative id.
-pub struct Hex16(pub i64);
+pub(crate) struct Hex16(pub i64);
 
 impl fmt::Display for Hex16 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -61,7 +61,7 @@ impl fmt::Display for Hex16 {
 ///
 /// # Errors
 /// [`NumberError`] for anything else.
-pub fn parse_bool(text: &str) -> Result<bool, NumberError> {
+pub(crate) fn parse_bool(text: &str) -> Result<bool, NumberError> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),

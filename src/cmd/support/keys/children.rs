@@ -12,7 +12,7 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::RangeRequest;
 
 /// A key, or a directory: the common beginning of keys, up to a `/`.
-pub struct Child {
+pub(crate) struct Child {
     pub path: Bytes,
     pub is_directory: bool,
     /// The number of keys at all levels below a directory; 1 for a key.
@@ -20,27 +20,27 @@ pub struct Child {
 }
 
 impl Child {
-    pub fn row(&self) -> Row<'static> {
+    pub(crate) fn row(&self) -> Row<'static> {
         let kind = if self.is_directory { "dir" } else { "key" };
         row!["name" => Cell::Key(self.path.clone()), "type" => kind, "keys" => self.keys]
     }
 }
 
 /// The children of a prefix, in order. The keys in large directories are counted by the server.
-pub struct Children<'c> {
+pub(crate) struct Children<'c> {
     client: &'c Client,
     pub prefix: Bytes,
     pub scan: Scan<'c>,
 }
 
 impl<'c> Children<'c> {
-    pub async fn of(client: &'c Client, prefix: Bytes, revision: i64) -> Result<Self, CliError> {
+    pub(crate) async fn of(client: &'c Client, prefix: Bytes, revision: i64) -> Result<Self, CliError> {
         let scan = Scan::start(client, RangeRequest { keys_only: true, ..requests::with_prefix(&prefix, revision) }).await?;
         Ok(Self { client, prefix, scan })
     }
 
     /// Opens a directory that the user has named. Only the root may be empty.
-    pub async fn of_directory(client: &'c Client, name: &[u8], revision: i64) -> Result<Self, CliError> {
+    pub(crate) async fn of_directory(client: &'c Client, name: &[u8], revision: i64) -> Result<Self, CliError> {
         let children = Self::of(client, directory(name), revision).await?;
         if children.scan.count == 0 && !name.is_empty() {
             return Err(CliError::new(Kind::General, format!("there are no keys below {}", quote(&children.prefix))));
@@ -48,7 +48,7 @@ impl<'c> Children<'c> {
         Ok(children)
     }
 
-    pub async fn next(&mut self) -> Result<Option<Child>, CliError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Child>, CliError> {
         let Some(kv) = self.scan.next().await? else { return Ok(None) };
         let Some(slash) = kv.key.iter().skip(self.prefix.len()).position(|byte| *byte == b'/') else {
             return Ok(Some(Child { path: kv.key, is_directory: false, keys: 1 }));
@@ -66,6 +66,6 @@ impl<'c> Children<'c> {
 }
 
 /// The prefix of the keys in a directory: its name with a final `/`. The root has no name.
-pub fn directory(name: &[u8]) -> Bytes {
+pub(crate) fn directory(name: &[u8]) -> Bytes {
     if name.is_empty() || name.ends_with(b"/") { Bytes::copy_from_slice(name) } else { [name, b"/"].concat().into() }
 }

@@ -25,7 +25,7 @@ use quorate_proto::{
 use std::ffi::OsString;
 
 #[derive(Debug, clap::Args)]
-pub struct CopyArgs {
+pub(crate) struct CopyArgs {
     /// Key, or directory with --recursive
     source: OsString,
 
@@ -46,13 +46,13 @@ pub struct CopyArgs {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub(crate) enum Mode {
     Copy,
     Move,
 }
 
 impl CopyArgs {
-    pub async fn run(self, Session { client, output }: &Session, mode: Mode) -> Result<(), CliError> {
+    pub(crate) async fn run(self, Session { client, output }: &Session, mode: Mode) -> Result<(), CliError> {
         let [source, mut target] =
             [self.source, self.target].map(key::bytes).map(|name| if self.recursive { directory(&name) } else { name });
         if !self.recursive && target.ends_with(b"/") {

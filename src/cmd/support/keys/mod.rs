@@ -9,9 +9,9 @@
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
 
-pub mod children;
-pub mod copy;
-pub mod progress;
-pub mod requests;
-pub mod scan;
-pub mod text_diff;
+pub(crate) mod children;
+pub(crate) mod copy;
+pub(crate) mod progress;
+pub(crate) mod requests;
+pub(crate) mod scan;
+pub(crate) mod text_diff;

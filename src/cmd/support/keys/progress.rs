@@ -9,7 +9,7 @@ use std::{num::NonZeroU32, time::Duration};
 use tokio::time::{Instant, sleep_until};
 
 /// Returns a bar that is drawn if standard error is a terminal, and erased when it is dropped.
-pub fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {
+pub(crate) fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {
     let template =
         if keys.is_some() { "{msg} {wide_bar} {human_pos}/{human_len} keys, {eta} left" } else { "{msg} {human_pos} keys" };
     ProgressBar::with_draw_target(keys, ProgressDrawTarget::stderr())
@@ -19,23 +19,23 @@ pub fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {
 }
 
 /// Limits the keys per second. A stall is not followed by a burst.
-pub struct RateLimit {
+pub(crate) struct RateLimit {
     rate: Option<NonZeroU32>,
     next: Instant,
 }
 
 impl RateLimit {
-    pub fn new(rate: Option<NonZeroU32>) -> Self {
+    pub(crate) fn new(rate: Option<NonZeroU32>) -> Self {
         Self { rate, next: Instant::now() }
     }
 
     /// The number of keys in one step: those of a tenth of a second.
-    pub fn step(&self) -> usize {
+    pub(crate) fn step(&self) -> usize {
         self.rate.map_or(usize::MAX, |rate| rate.get().div_ceil(10) as usize)
     }
 
     /// Waits until a step with that many keys may begin.
-    pub async fn admit(&mut self, keys: usize) {
+    pub(crate) async fn admit(&mut self, keys: usize) {
         if let Some(rate) = self.rate {
             let start = self.next.max(Instant::now());
             sleep_until(start).await;
@@ -45,7 +45,7 @@ impl RateLimit {
 }
 
 /// Runs work until SIGINT or SIGTERM. Then the work is dropped, so that it can clean up.
-pub async fn until_signal<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
+pub(crate) async fn until_signal<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
     let mut signals = Signals::listen()?;
     tokio::select! {
         biased;
@@ -55,6 +55,6 @@ pub async fn until_signal<T>(work: impl Future<Output = Result<T, CliError>>) ->
 }
 
 /// Returns `1 key` or `2 keys`.
-pub fn keys(count: u64) -> String {
+pub(crate) fn keys(count: u64) -> String {
     format!("{count} key{}", if count == 1 { "" } else { "s" })
 }

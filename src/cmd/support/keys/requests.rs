@@ -17,51 +17,51 @@ use quorate_proto::{
 };
 
 /// Keys in one transaction. Each may need two operations, and servers allow 128 by default.
-pub const BATCH_KEYS_MAX: usize = 64;
+pub(crate) const BATCH_KEYS_MAX: usize = 64;
 /// Bytes in one transaction, unless a single key is larger. Servers allow 1.5 MiB by default.
-pub const BATCH_BYTES_MAX: usize = 1_000_000;
+pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;
 
 /// Reads a range.
-pub async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, CliError> {
+pub(crate) async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, CliError> {
     Ok(Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.kv().range(request).await)).await?)
 }
 
 /// Reads a key at a revision, or the newest for 0. Also returns the store's current revision.
-pub async fn get(client: &Client, key: &Bytes, revision: i64) -> Result<(Option<KeyValue>, i64), CliError> {
+pub(crate) async fn get(client: &Client, key: &Bytes, revision: i64) -> Result<(Option<KeyValue>, i64), CliError> {
     let mut reply = range(client, RangeRequest { key: key.clone(), revision, ..Default::default() }).await?;
     Ok((reply.kvs.pop(), reply.header.unwrap_or_default().revision))
 }
 
 /// Sends a transaction at most once.
-pub async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, CliError> {
+pub(crate) async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, CliError> {
     Ok(Box::pin(client.call(Retry::AtMostOnce, request, async |to, request| to.kv().txn(request).await)).await?)
 }
 
 /// Runs the operations if all compares hold.
-pub async fn run_if(client: &Client, compare: Vec<Compare>, operations: Vec<Request>) -> Result<TxnResponse, CliError> {
+pub(crate) async fn run_if(client: &Client, compare: Vec<Compare>, operations: Vec<Request>) -> Result<TxnResponse, CliError> {
     let success = operations.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
     txn(client, TxnRequest { compare, success, failure: Vec::new() }).await
 }
 
 /// The request for all keys with a prefix.
-pub fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
+pub(crate) fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
     let (key, range_end) = key::open_range(prefix.clone(), true, false);
     RangeRequest { key, range_end, revision, ..Default::default() }
 }
 
 /// Holds if the key was last changed at this revision. For 0, it holds if the key does not exist.
-pub fn modified_at(key: &Bytes, revision: i64) -> Compare {
+pub(crate) fn modified_at(key: &Bytes, revision: i64) -> Compare {
     let target_union = Some(TargetUnion::ModRevision(revision));
     Compare { key: key.clone(), target: CompareTarget::Mod.into(), target_union, ..Default::default() }
 }
 
 /// Writes a value. A key that exists keeps its lease.
-pub fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
+pub(crate) fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
     Request::RequestPut(PutRequest { key: key.clone(), value, ignore_lease: exists, ..Default::default() })
 }
 
 /// The error for a failed condition, with the present state of the key.
-pub async fn conflict(client: &Client, key: &Bytes) -> CliError {
+pub(crate) async fn conflict(client: &Client, key: &Bytes) -> CliError {
     let state = match get(client, key, 0).await {
         Ok((Some(kv), _)) => format!("was last changed at revision {}", kv.mod_revision),
         Ok((None, _)) => "does not exist".to_owned(),

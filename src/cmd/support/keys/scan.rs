@@ -18,7 +18,7 @@ const PAGE_BYTES: usize = 4 << 20;
 const PAGE_BYTES_MAX: usize = 64 << 20;
 
 /// A position in a range.
-pub struct Scan<'c> {
+pub(crate) struct Scan<'c> {
     client: &'c Client,
     /// The request for the next page.
     request: RangeRequest,
@@ -32,7 +32,7 @@ pub struct Scan<'c> {
 
 impl<'c> Scan<'c> {
     /// Reads the first page. The request must not have a sort order.
-    pub async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
+    pub(crate) async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
         let remaining = if request.limit > 0 { request.limit } else { i64::MAX };
         let request = RangeRequest { limit: FIRST_PAGE_KEYS, ..request };
         let mut scan = Self { client, request, remaining, buffer: VecDeque::new(), count: 0, cluster_id: 0 };
@@ -41,12 +41,12 @@ impl<'c> Scan<'c> {
     }
 
     /// The revision of all pages.
-    pub fn revision(&self) -> i64 {
+    pub(crate) fn revision(&self) -> i64 {
         self.request.revision
     }
 
     /// Returns the next key without passing it.
-    pub async fn peek(&mut self) -> Result<Option<&KeyValue>, CliError> {
+    pub(crate) async fn peek(&mut self) -> Result<Option<&KeyValue>, CliError> {
         while self.needs_request() {
             Box::pin(self.fetch()).await?;
         }
@@ -54,19 +54,19 @@ impl<'c> Scan<'c> {
     }
 
     /// Returns the next key.
-    pub async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
         self.peek().await?;
         Ok(self.buffer.pop_front())
     }
 
     /// Returns the next keys, at least one.
-    pub async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, CliError> {
+    pub(crate) async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, CliError> {
         let has_keys = self.peek().await?.is_some();
         Ok(has_keys.then(|| self.buffer.drain(..).collect()))
     }
 
     /// Passes the keys before `end`. Returns their number, if it is known without a request.
-    pub fn skip_to(&mut self, end: Bytes) -> Option<usize> {
+    pub(crate) fn skip_to(&mut self, end: Bytes) -> Option<usize> {
         let count = self.buffer.partition_point(|kv| kv.key < end);
         self.buffer.drain(..count);
         if self.needs_request() {
@@ -123,6 +123,6 @@ impl<'c> Scan<'c> {
 }
 
 /// The smallest key that is greater than `key`.
-pub fn after(key: &[u8]) -> Bytes {
+pub(crate) fn after(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
 }

@@ -10,7 +10,7 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
 const CONTEXT_LINES: usize = 3;
 
 /// Returns removed lines after `-` and added lines after `+`, with the lines around them.
-pub fn lines(old: &[u8], new: &[u8], decode: Decode, has_colour: bool) -> String {
+pub(crate) fn lines(old: &[u8], new: &[u8], decode: Decode, has_colour: bool) -> String {
     let [old, new] = [old, new].map(|value| if value.is_empty() { String::new() } else { decode.display(value) + "\n" });
     let diff = TextDiff::configure().timeout(SEARCH_TIME_MAX).diff_lines(&old, &new);
     let groups = diff.grouped_ops(CONTEXT_LINES).into_iter().map(|group| {

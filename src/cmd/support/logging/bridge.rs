@@ -27,7 +27,7 @@ impl Log for Bridge {
 }
 
 /// Installs the bridge. If another logger is already installed, that one stays.
-pub fn install() {
+pub(crate) fn install() {
     if log::set_logger(&Bridge).is_ok() {
         log::set_max_level(LevelFilter::Warn);
     }

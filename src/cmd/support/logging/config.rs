@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 /// Target of events that end the server. They have the level `fatal` and are logged at every
 /// `--log-level`.
-pub const FATAL: &str = "fatal";
+pub(crate) const FATAL: &str = "fatal";
 
 /// Format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum LogFormat {
+pub(crate) enum LogFormat {
     /// One JSON object.
     #[default]
     Json,
@@ -21,7 +21,7 @@ pub enum LogFormat {
 
 /// An output of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LogOutput {
+pub(crate) enum LogOutput {
     Stderr,
     Stdout,
     File(PathBuf),
@@ -29,7 +29,7 @@ pub enum LogOutput {
 
 /// When a log file is rotated, and how many old files are kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rotation {
+pub(crate) struct Rotation {
     pub file_bytes_max: u64,
     /// 0 means no limit.
     pub age_days_max: u64,
@@ -41,7 +41,7 @@ pub struct Rotation {
 
 /// The configuration of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogConfig {
+pub(crate) struct LogConfig {
     pub level: Level,
     pub format: LogFormat,
     /// If empty, nothing is logged.

@@ -15,11 +15,11 @@ const MESSAGE: &str = "message";
 
 /// The time of an event, such as `2006-01-02T15:04:05.999999+0200`, with `Z` for UTC. Trailing
 /// zeros of the fraction are omitted.
-pub struct Stamp(String);
+pub(crate) struct Stamp(String);
 
 impl Stamp {
     #[expect(clippy::disallowed_methods, reason = "log lines bear the time of day")]
-    pub fn now(zone: &TimeZone) -> Self {
+    pub(crate) fn now(zone: &TimeZone) -> Self {
         Self::at(Timestamp::now(), zone)
     }
 
@@ -63,14 +63,14 @@ impl Stamp {
 
 /// A log line. Its buffers are reused for the next line.
 #[derive(Default)]
-pub struct LogLine {
+pub(crate) struct LogLine {
     text: String,
     fields: Fields,
 }
 
 impl LogLine {
     /// Replaces the line by the text of an event.
-    pub fn fill(&mut self, format: LogFormat, stamp: &Stamp, event: &Event<'_>) {
+    pub(crate) fn fill(&mut self, format: LogFormat, stamp: &Stamp, event: &Event<'_>) {
         self.fields.clear(format);
         event.record(&mut self.fields);
         self.text.clear();
@@ -84,7 +84,7 @@ impl LogLine {
     }
 
     /// The line with its line break.
-    pub fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         self.text.as_bytes()
     }
 

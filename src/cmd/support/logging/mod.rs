@@ -11,7 +11,7 @@ mod line;
 mod queue;
 mod sink;
 
-pub use config::{FATAL, LogConfig, LogFormat, LogOutput, Rotation};
+pub(crate) use config::{FATAL, LogConfig, LogFormat, LogOutput, Rotation};
 
 use std::{cell::RefCell, sync::Arc};
 
@@ -37,7 +37,7 @@ const OWN_TARGETS: [&str; 6] = ["quorate", "quorate_core", "quorate_raft", "quor
 ///
 /// # Errors
 /// A file can't be opened.
-pub fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
+pub(crate) fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use<>> {
     let layer = LogLayer::new(config)?;
     let level = Arc::clone(&layer.level);
     tracing::subscriber::set_global_default(Registry::default().with(layer))?;
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     /// The text that `emit` writes to a log file with this level and format.
-    pub fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
+    pub(crate) fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
         let config = LogConfig { level, format, outputs: vec![LogOutput::File(path.clone())], rotation: None };

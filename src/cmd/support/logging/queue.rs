@@ -22,7 +22,7 @@ const STALLED_AFTER: Duration = Duration::from_millis(250);
 const LAST_LINE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Lines that wait for the output.
-pub struct Queue {
+pub(crate) struct Queue {
     lines: Sender<(Vec<u8>, Sender<()>)>,
     state: Arc<State>,
 }
@@ -36,7 +36,7 @@ struct State {
 impl Queue {
     /// Starts the thread. It calls `write` with each line, and with the number of lines that were lost
     /// since the last call.
-    pub fn start(mut write: impl FnMut(&[u8], u64) + Send + 'static) -> io::Result<Self> {
+    pub(crate) fn start(mut write: impl FnMut(&[u8], u64) + Send + 'static) -> io::Result<Self> {
         let (lines, queued) = bounded(LINES_MAX);
         let queue = Self { lines, state: Arc::default() };
         let state = Arc::clone(&queue.state);
@@ -54,7 +54,7 @@ impl Queue {
     }
 
     /// Writes a line. With `is_last`, also waits for a stalled output.
-    pub fn write(&self, line: &[u8], is_last: bool) {
+    pub(crate) fn write(&self, line: &[u8], is_last: bool) {
         let (written, done) = bounded(1);
         if self.lines.try_send((line.to_vec(), written)).is_err() {
             self.state.lines_lost.fetch_add(1, Relaxed);

@@ -17,13 +17,13 @@ use super::config::{LogOutput, Rotation};
 const SECS_PER_DAY: u64 = 24 * 60 * 60;
 
 /// All outputs of the log.
-pub struct Sink {
+pub(crate) struct Sink {
     outputs: Vec<Writer>,
 }
 
 impl Sink {
     /// Opens the outputs. Existing files are appended to.
-    pub fn open(outputs: &[LogOutput], rotation: Option<&Rotation>) -> anyhow::Result<Self> {
+    pub(crate) fn open(outputs: &[LogOutput], rotation: Option<&Rotation>) -> anyhow::Result<Self> {
         let writers = outputs.iter().map(|output| {
             let target = match output {
                 LogOutput::Stderr => Destination::Stderr,
@@ -39,7 +39,7 @@ impl Sink {
     }
 
     /// Writes a line, which ends with a line break, to every output. `lines_lost` never reached any.
-    pub fn write(&mut self, line: &[u8], lines_lost: u64) {
+    pub(crate) fn write(&mut self, line: &[u8], lines_lost: u64) {
         for writer in &mut self.outputs {
             writer.lines_lost += lines_lost;
             writer.write(line);

@@ -14,7 +14,7 @@ use std::io::{self, Write};
 
 /// A reply of the authentication service.
 #[derive(Clone, Copy, Debug)]
-pub enum AuthReply<'r> {
+pub(crate) enum AuthReply<'r> {
     /// Confirms a change.
     Done {
         text: &'r str,
@@ -34,7 +34,7 @@ pub enum AuthReply<'r> {
 }
 
 /// Prints the reply as plain text.
-pub fn simple(out: &mut dyn Write, reply: AuthReply<'_>) -> io::Result<()> {
+pub(crate) fn simple(out: &mut dyn Write, reply: AuthReply<'_>) -> io::Result<()> {
     match reply {
         AuthReply::Done { text, .. } => writeln!(out, "{text}"),
         AuthReply::Role { name, reply } => {
@@ -73,7 +73,7 @@ fn range(out: &mut dyn Write, held: &Permission) -> io::Result<()> {
 }
 
 /// Writes a range as etcdctl does: an open end has no closing bracket.
-pub fn write_range(out: &mut dyn Write, key: &[u8], range_end: &[u8]) -> io::Result<()> {
+pub(crate) fn write_range(out: &mut dyn Write, key: &[u8], range_end: &[u8]) -> io::Result<()> {
     if range_end == [0] {
         out.write_all(&[b"[", key, b", <open ended>"].concat())
     } else {
@@ -82,7 +82,7 @@ pub fn write_range(out: &mut dyn Write, key: &[u8], range_end: &[u8]) -> io::Res
 }
 
 /// Prints the reply as lines of names and values. `header` writes the lines of the header.
-pub fn fields<W>(
+pub(crate) fn fields<W>(
     to: &mut W,
     header: impl Fn(&mut W, &Option<ResponseHeader>) -> io::Result<()>,
     line: impl Fn(&mut W, &str) -> io::Result<()>,
@@ -110,7 +110,7 @@ pub fn fields<W>(
 }
 
 /// The type of the reply's message, and the message encoded.
-pub fn message(reply: AuthReply<'_>) -> (String, Vec<u8>) {
+pub(crate) fn message(reply: AuthReply<'_>) -> (String, Vec<u8>) {
     fn encoded<M: Message + Name>(message: &M) -> (String, Vec<u8>) {
         (M::full_name(), message.encode_to_vec())
     }

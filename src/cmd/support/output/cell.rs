@@ -7,11 +7,11 @@ use console::Color;
 use serde_json::Value;
 
 /// Cells with the names of their columns, in `snake_case`.
-pub type Row<'n> = Vec<(&'n str, Cell)>;
+pub(crate) type Row<'n> = Vec<(&'n str, Cell)>;
 
 /// One field of a row.
 #[derive(Clone, Debug)]
-pub enum Cell {
+pub(crate) enum Cell {
     /// Text, a number, a truth value, a structure, or null for an unknown value.
     Data(Value),
     /// Text that has a colour on a terminal.
@@ -38,17 +38,17 @@ impl<T: Into<Value>> From<T> for Cell {
 
 impl Cell {
     /// A member id, in the form that commands accept.
-    pub fn member(id: u64) -> Self {
+    pub(crate) fn member(id: u64) -> Self {
         format!("{id:x}").into()
     }
 
     /// A lease id, in the form that commands accept. Null for no lease.
-    pub fn lease(id: i64) -> Self {
+    pub(crate) fn lease(id: i64) -> Self {
         (id != 0).then(|| Hex16(id).to_string()).into()
     }
 
     /// The cell for JSON and YAML.
-    pub fn data(&self, decode: Decode) -> Value {
+    pub(crate) fn data(&self, decode: Decode) -> Value {
         match self {
             Self::Data(value) => value.clone(),
             Self::Coloured(_, text) => text.as_str().into(),
@@ -59,7 +59,7 @@ impl Cell {
     }
 
     /// The cell as text for programs.
-    pub fn text(&self, decode: Decode) -> String {
+    pub(crate) fn text(&self, decode: Decode) -> String {
         match self.data(decode) {
             Value::Null => String::new(),
             Value::String(text) => text,
@@ -71,7 +71,7 @@ impl Cell {
     }
 
     /// The cell as text for people. It cannot control a terminal.
-    pub fn display(&self, decode: Decode) -> String {
+    pub(crate) fn display(&self, decode: Decode) -> String {
         match self {
             Self::Size(bytes) => human_bytes((*bytes).max(0).unsigned_abs()),
             Self::Key(key) => decode.for_keys().display(key),

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// A way to show bytes. Values that are not of the requested kind are shown as text or bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub enum Decode {
+pub(crate) enum Decode {
     #[default]
     Auto,
     Utf8,
@@ -19,17 +19,17 @@ pub enum Decode {
 
 impl Decode {
     /// Keys are not parsed as documents.
-    pub fn for_keys(self) -> Self {
+    pub(crate) fn for_keys(self) -> Self {
         if matches!(self, Self::Json | Self::K8s) { Self::Auto } else { self }
     }
 
     /// Decodes bytes for JSON and YAML.
-    pub fn data(self, bytes: &[u8]) -> Value {
+    pub(crate) fn data(self, bytes: &[u8]) -> Value {
         self.decoded(bytes).unwrap_or_else(|| lossless(bytes))
     }
 
     /// Decodes bytes for people.
-    pub fn display(self, bytes: &[u8]) -> String {
+    pub(crate) fn display(self, bytes: &[u8]) -> String {
         let text = match self.decoded(bytes) {
             None => return printable(bytes),
             Some(value) if self == Self::Json => format!("{value:#}"),
@@ -72,7 +72,7 @@ fn outline(json: &[u8]) -> (usize, Vec<String>) {
 }
 
 /// Returns text unchanged. Binary data and text with control characters is quoted and escaped.
-pub fn printable(bytes: &[u8]) -> String {
+pub(crate) fn printable(bytes: &[u8]) -> String {
     let is_safe = |text: &&str| text.chars().all(|c| !c.is_control() || c == '\n' || c == '\t');
     str::from_utf8(bytes).ok().filter(is_safe).map_or_else(|| quote(bytes), str::to_owned)
 }

@@ -22,7 +22,7 @@ use std::{
 };
 
 /// The printer of this format.
-pub struct Fields {
+pub(crate) struct Fields {
     /// Print ids in hexadecimal.
     pub hex: bool,
 }

@@ -4,7 +4,7 @@ use crate::cmd::support::error::{CliError, Kind};
 
 /// An output format, by its name on the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub(crate) enum Format {
     Simple,
     Fields,
     Json,
@@ -14,7 +14,7 @@ pub enum Format {
 
 impl Format {
     /// The format of that name.
-    pub fn by_name(name: &str) -> Option<Self> {
+    pub(crate) fn by_name(name: &str) -> Option<Self> {
         Some(match name {
             "simple" => Self::Simple,
             "fields" => Self::Fields,
@@ -27,6 +27,6 @@ impl Format {
 }
 
 /// The error of a format that cannot print a reply.
-pub fn unsupported(format: &str) -> CliError {
+pub(crate) fn unsupported(format: &str) -> CliError {
     CliError::new(Kind::Unsupported, format!("{format} not supported as output format"))
 }

@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::Member;
 
 /// The votes of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Votes {
+pub(crate) struct Votes {
     pub voters: usize,
     /// Number of voters that must agree.
     pub quorum: usize,
@@ -17,7 +17,7 @@ pub struct Votes {
 
 /// A step in the plan of a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct PlanStep {
+pub(crate) struct PlanStep {
     /// The kind of step, as a constant for programs.
     pub step: &'static str,
     pub text: String,
@@ -27,7 +27,7 @@ pub struct PlanStep {
 
 /// A member with its status. Fields are `None` if the member did not answer.
 #[derive(Clone, Debug)]
-pub struct MemberDetail<'r> {
+pub(crate) struct MemberDetail<'r> {
     pub member: &'r Member,
     /// `leader`, `follower`, `learner`, `unstarted`, or `voter` if there is no leader.
     pub role: &'static str,
@@ -45,7 +45,7 @@ pub struct MemberDetail<'r> {
     pub endpoint: Option<String>,
 }
 
-pub fn details(list: &[MemberDetail<'_>]) -> Rows<10> {
+pub(crate) fn details(list: &[MemberDetail<'_>]) -> Rows<10> {
     let titles = ["ID", "Name", "Role", "Health", "Lag", "Raft Term", "Version", "DB Size", "In Use", "Endpoint"];
     let rows = list.iter().map(|detail| {
         let size = |size: Option<i64>| size.map(|size| human_bytes(size.max(0).unsigned_abs())).unwrap_or_default();

@@ -10,7 +10,7 @@ mod encode;
 mod guided;
 mod view;
 
-pub use view::Json;
+pub(crate) use view::Json;
 
 use super::{
     auth,

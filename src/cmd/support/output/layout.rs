@@ -7,7 +7,7 @@ use std::io::{self, Write};
 
 /// A layout of rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum Layout {
+pub(crate) enum Layout {
     Table,
     Json,
     Yaml,
@@ -18,7 +18,7 @@ pub enum Layout {
 
 /// Remembers what earlier pages have written.
 #[derive(Default)]
-pub struct RowWriter {
+pub(crate) struct RowWriter {
     /// The columns of the last title line.
     names: Vec<String>,
     table: PagedTable,
@@ -27,7 +27,7 @@ pub struct RowWriter {
 
 impl RowWriter {
     /// Writes rows that all have the same columns.
-    pub fn page(&mut self, out: &mut dyn Write, layout: Layout, decode: Decode, rows: &[Row<'_>]) -> io::Result<()> {
+    pub(crate) fn page(&mut self, out: &mut dyn Write, layout: Layout, decode: Decode, rows: &[Row<'_>]) -> io::Result<()> {
         let Some(first) = rows.first() else { return Ok(()) };
         let names: Vec<String> = first.iter().map(|(name, _)| (*name).to_owned()).collect();
         if names != self.names {
@@ -59,7 +59,7 @@ impl RowWriter {
     }
 
     /// Ends the list. After a failure it is not ended, so a JSON parser notices the missing rows.
-    pub fn end(&mut self, out: &mut dyn Write, layout: Layout) -> io::Result<()> {
+    pub(crate) fn end(&mut self, out: &mut dyn Write, layout: Layout) -> io::Result<()> {
         match (layout, std::mem::take(&mut self.is_list_open)) {
             (Layout::Json, true) => writeln!(out, "\n]"),
             (Layout::Json | Layout::Yaml, false) => writeln!(out, "[]"),

@@ -21,11 +21,11 @@ use std::{
 const PAGE_BYTES: usize = 1 << 20;
 
 /// Receives the first row that a command prints, for the variables of the shell.
-pub type FirstRow = Arc<Mutex<Option<Vec<(String, Cell)>>>>;
+pub(crate) type FirstRow = Arc<Mutex<Option<Vec<(String, Cell)>>>>;
 
 /// The settings of the output that etcdctl does not have.
 #[derive(Clone, Debug, Default)]
-pub struct RowOptions {
+pub(crate) struct RowOptions {
     pub layout: Option<Layout>,
     pub decode: Option<Decode>,
     /// The output is a terminal, and no format was requested.
@@ -35,17 +35,17 @@ pub struct RowOptions {
 
 impl Output {
     /// An output in a layout, for commands without the global flags.
-    pub fn in_layout(layout: Layout) -> Self {
+    pub(crate) fn in_layout(layout: Layout) -> Self {
         Self::new(Format::Simple, false).with(RowOptions { layout: Some(layout), ..Default::default() })
     }
 
     /// Whether a format was requested, by `--output` or `--write-out`.
-    pub fn has_layout(&self) -> bool {
+    pub(crate) fn has_layout(&self) -> bool {
         self.format != Format::Simple
     }
 
     /// The layout of rows. The default is a table on a terminal, and plain text in a pipe.
-    pub fn layout(&self) -> Layout {
+    pub(crate) fn layout(&self) -> Layout {
         self.options.layout.unwrap_or_else(|| match self.format {
             Format::Json => Layout::Json,
             format if format == Format::Table || io::stdout().is_terminal() => Layout::Table,
@@ -54,7 +54,7 @@ impl Output {
     }
 
     /// Refuses the formats of etcdctl that cannot show rows.
-    pub fn check_rows(&self) -> Result<(), CliError> {
+    pub(crate) fn check_rows(&self) -> Result<(), CliError> {
         match self.format {
             Format::Fields => Err(unsupported("fields")),
             Format::Protobuf => Err(unsupported("protobuf")),
@@ -63,22 +63,22 @@ impl Output {
     }
 
     /// How keys and values are shown in rows.
-    pub fn decode(&self) -> Decode {
+    pub(crate) fn decode(&self) -> Decode {
         self.options.decode.unwrap_or(if self.hex { Decode::Hex } else { Decode::Auto })
     }
 
     /// Prints a complete list.
-    pub fn rows(&self, rows: &[Row<'_>]) -> Result<(), CliError> {
+    pub(crate) fn rows(&self, rows: &[Row<'_>]) -> Result<(), CliError> {
         self.write_rows(&mut io::BufWriter::new(io::stdout().lock()), rows, true)
     }
 
     /// Begins a list of any length.
-    pub fn list(&self) -> List<'_> {
+    pub(crate) fn list(&self) -> List<'_> {
         List { output: self, rows: Vec::new(), bytes: 0 }
     }
 
     /// Prints the result of a command: the row if a format was requested, otherwise the text.
-    pub fn result(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
+    pub(crate) fn result(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
         if self.has_layout() {
             return self.rows(&[row]);
         }
@@ -87,17 +87,17 @@ impl Output {
     }
 
     /// Prints the row with `--output`, for a command that prints nothing otherwise.
-    pub fn row_on_request(&self, row: Row<'_>) -> Result<(), CliError> {
+    pub(crate) fn row_on_request(&self, row: Row<'_>) -> Result<(), CliError> {
         self.options.layout.map_or(Ok(()), |_| self.rows(&[row]))
     }
 
     /// Prints a line that etcdctl prints in all formats, or the row with `--output`.
-    pub fn line_or_row(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
+    pub(crate) fn line_or_row(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
         if self.options.layout.is_some() { self.rows(&[row]) } else { line(text) }
     }
 
     /// Prints a line that etcdctl prints in all formats. With `--output` it goes to standard error.
-    pub fn remark(&self, text: &str) -> Result<(), CliError> {
+    pub(crate) fn remark(&self, text: &str) -> Result<(), CliError> {
         if self.options.layout.is_none() {
             return line(text);
         }
@@ -106,7 +106,7 @@ impl Output {
     }
 
     /// Prints a JSON object as one row, or an array of objects with equal fields as a list.
-    pub fn document(&self, document: &Value) -> Result<(), CliError> {
+    pub(crate) fn document(&self, document: &Value) -> Result<(), CliError> {
         let objects =
             document.as_array().map_or(std::slice::from_ref(document), Vec::as_slice).iter().filter_map(Value::as_object);
         let rows = objects.map(|object| object.iter().map(|(name, value)| (name.as_str(), value.clone().into())).collect());
@@ -114,7 +114,7 @@ impl Output {
     }
 
     /// Passes a row to the shell, if it is the first one of the command.
-    pub fn remember<'n>(&self, row: impl FnOnce() -> Option<Row<'n>>) {
+    pub(crate) fn remember<'n>(&self, row: impl FnOnce() -> Option<Row<'n>>) {
         if let Some(mut first) = self.options.first_row.as_ref().map(|first| first.lock()).filter(|first| first.is_none()) {
             *first = row().map(|row| row.into_iter().map(|(name, cell)| (name.to_owned(), cell)).collect());
         }
@@ -133,7 +133,7 @@ impl Output {
 }
 
 /// A list that is printed in pages.
-pub struct List<'o> {
+pub(crate) struct List<'o> {
     output: &'o Output,
     rows: Vec<Row<'static>>,
     bytes: usize,
@@ -141,7 +141,7 @@ pub struct List<'o> {
 
 impl List<'_> {
     /// Adds a row. All rows must have the same columns.
-    pub fn push(&mut self, row: Row<'static>) -> Result<(), CliError> {
+    pub(crate) fn push(&mut self, row: Row<'static>) -> Result<(), CliError> {
         for (_, cell) in &row {
             self.bytes += size_of::<Cell>() + if let Cell::Key(bytes) | Cell::Value(bytes) = cell { bytes.len() } else { 0 };
         }
@@ -160,13 +160,13 @@ impl List<'_> {
     }
 
     /// Prints the last rows.
-    pub fn end(self) -> Result<(), CliError> {
+    pub(crate) fn end(self) -> Result<(), CliError> {
         self.output.rows(&self.rows)
     }
 }
 
 /// Standard output in the requested format.
-pub struct Output {
+pub(crate) struct Output {
     pub format: Format,
     pub hex: bool,
     options: RowOptions,
@@ -176,23 +176,23 @@ pub struct Output {
 impl Output {
     /// Creates an output. `hex` prints byte strings and ids in hexadecimal, if the format supports
     /// it.
-    pub fn new(format: Format, hex: bool) -> Self {
+    pub(crate) fn new(format: Format, hex: bool) -> Self {
         Self { format, hex, options: RowOptions::default(), writer: Default::default() }
     }
 
     /// Adds the settings for rows. Every layout counts as [`Format::Json`], so that commands omit
     /// the lines that are meant for people.
-    pub fn with(self, options: RowOptions) -> Self {
+    pub(crate) fn with(self, options: RowOptions) -> Self {
         Self { format: if options.layout.is_some() { Format::Json } else { self.format }, options, ..self }
     }
 
     /// Whether the output is a terminal, and no format was requested.
-    pub fn is_for_person(&self) -> bool {
+    pub(crate) fn is_for_person(&self) -> bool {
         self.options.is_for_person
     }
 
     /// The format.
-    pub fn format(&self) -> Format {
+    pub(crate) fn format(&self) -> Format {
         self.format
     }
 
@@ -200,7 +200,7 @@ impl Output {
     ///
     /// # Errors
     /// As [`Printer::print`].
-    pub fn print(&self, reply: Reply<'_>) -> Result<(), CliError> {
+    pub(crate) fn print(&self, reply: Reply<'_>) -> Result<(), CliError> {
         let mut out = io::BufWriter::new(io::stdout().lock());
         self.write(&mut out, reply)?;
         Ok(out.flush()?)
@@ -210,7 +210,7 @@ impl Output {
     ///
     /// # Errors
     /// As [`Printer::print`].
-    pub fn write(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
+    pub(crate) fn write(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
         if self.options.layout.is_some() || self.is_for_person() && reply_rows::is_list(reply) {
             let rows = reply_rows::rows(reply);
             let is_notification = rows.is_empty() && matches!(reply, Reply::Watch(_));
@@ -226,7 +226,7 @@ impl Output {
 ///
 /// # Errors
 /// Errors of writing.
-pub fn line(text: &str) -> Result<(), CliError> {
+pub(crate) fn line(text: &str) -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}")?;
     Ok(out.flush()?)
@@ -234,13 +234,13 @@ pub fn line(text: &str) -> Result<(), CliError> {
 
 /// Erases the screen for the next page. It takes two steps, because terminals copy the screen into
 /// their history when all of it is erased at once.
-pub fn clear_screen() -> Result<(), CliError> {
+pub(crate) fn clear_screen() -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     out.write_all(b"\x1b[2H\x1b[J\x1b[H\x1b[K")?;
     Ok(out.flush()?)
 }
 
-pub fn printer(format: Format, hex: bool, decode: Option<Decode>) -> Box<dyn Printer> {
+pub(crate) fn printer(format: Format, hex: bool, decode: Option<Decode>) -> Box<dyn Printer> {
     match format {
         Format::Simple => Box::new(simple::Simple { hex, decode }),
         Format::Fields => Box::new(fields::Fields { hex }),

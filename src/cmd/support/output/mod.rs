@@ -39,17 +39,17 @@ mod simple;
 mod table;
 mod yaml;
 
-pub use auth::{AuthReply, write_range};
+pub(crate) use auth::{AuthReply, write_range};
 pub(crate) use cell::row;
-pub use cell::{Cell, Row};
-pub use decode::{Decode, printable};
-pub use format::{Format, unsupported};
-pub use guided::{MemberDetail, PlanStep, Votes};
-pub use layout::Layout;
-pub use list::{FirstRow, List, Output, RowOptions, clear_screen, line};
-pub use lossless::{from_lossless, lossless};
-pub use reply::{Health, Reply};
-pub use reply_rows::{event_cell, key_row};
+pub(crate) use cell::{Cell, Row};
+pub(crate) use decode::{Decode, printable};
+pub(crate) use format::{Format, unsupported};
+pub(crate) use guided::{MemberDetail, PlanStep, Votes};
+pub(crate) use layout::Layout;
+pub(crate) use list::{FirstRow, List, Output, RowOptions, clear_screen, line};
+pub(crate) use lossless::{from_lossless, lossless};
+pub(crate) use reply::{Health, Reply};
+pub(crate) use reply_rows::{event_cell, key_row};
 
 #[cfg(test)]
 pub(crate) mod samples;

@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::{ResponseHeader, WatchResponse};
 use std::io::Write;
 
 /// The printer of this format.
-pub struct Protobuf;
+pub(crate) struct Protobuf;
 
 impl Printer for Protobuf {
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {

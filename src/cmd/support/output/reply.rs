@@ -16,7 +16,7 @@ use std::io::Write;
 
 /// The health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Health {
+pub(crate) struct Health {
     pub endpoint: String,
     /// Duration of the request as printed. Empty if there was no connection.
     pub took: String,
@@ -26,7 +26,7 @@ pub struct Health {
 
 /// A reply to print.
 #[derive(Clone, Copy, Debug)]
-pub enum Reply<'r> {
+pub(crate) enum Reply<'r> {
     Put(&'r PutResponse),
     Get {
         reply: &'r RangeResponse,
@@ -108,7 +108,7 @@ pub enum Reply<'r> {
 }
 
 /// One output format.
-pub trait Printer {
+pub(crate) trait Printer {
     /// Writes the reply.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use quorate_proto::{
 use serde_json::{Value, json};
 
 /// Whether a terminal shows the reply as a table by default.
-pub fn is_list(reply: Reply<'_>) -> bool {
+pub(crate) fn is_list(reply: Reply<'_>) -> bool {
     use Reply::{Alarm, FileHash, FileStatus, HashKv, Health, MemberDetails, MemberList, Status};
     matches!(
         reply,
@@ -18,7 +18,7 @@ pub fn is_list(reply: Reply<'_>) -> bool {
 }
 
 /// Converts a reply.
-pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
+pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
     match reply {
         Reply::Get { reply, .. } => each(&reply.kvs, key_row),
         Reply::Put(reply) => with_keys(row!["revision" => revision(&reply.header)], reply.prev_kv.as_slice()),
@@ -105,7 +105,7 @@ pub fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
 }
 
 /// A key with all its fields.
-pub fn key_row(kv: &KeyValue) -> Row<'static> {
+pub(crate) fn key_row(kv: &KeyValue) -> Row<'static> {
     row![
         "key" => Cell::Key(kv.key.clone()), "value" => Cell::Value(kv.value.clone()), "version" => kv.version,
         "create_revision" => kv.create_revision, "mod_revision" => kv.mod_revision, "lease" => Cell::lease(kv.lease),
@@ -113,7 +113,7 @@ pub fn key_row(kv: &KeyValue) -> Row<'static> {
 }
 
 /// The kind of an event.
-pub fn event_cell(kind: EventType) -> Cell {
+pub(crate) fn event_cell(kind: EventType) -> Cell {
     Cell::Coloured(if kind == EventType::Put { Color::Green } else { Color::Red }, kind.as_str_name().into())
 }
 

@@ -7,12 +7,12 @@ use quorate_core::offline::backup::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};
 
 /// Column titles and the rows below them.
-pub struct Rows<const N: usize> {
+pub(crate) struct Rows<const N: usize> {
     pub titles: [&'static str; N],
     pub rows: Vec<[String; N]>,
 }
 
-pub fn members(reply: &MemberListResponse) -> Rows<6> {
+pub(crate) fn members(reply: &MemberListResponse) -> Rows<6> {
     let rows = reply.members.iter().map(|member| {
         [
             format!("{:x}", member.id),
@@ -26,7 +26,7 @@ pub fn members(reply: &MemberListResponse) -> Rows<6> {
     Rows { titles: ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"], rows: rows.collect() }
 }
 
-pub fn health(list: &[Health]) -> Rows<4> {
+pub(crate) fn health(list: &[Health]) -> Rows<4> {
     let rows = list.iter().map(|health| {
         let error = health.error.clone().unwrap_or_default();
         [health.endpoint.clone(), health.error.is_none().to_string(), health.took.clone(), error]
@@ -34,7 +34,7 @@ pub fn health(list: &[Health]) -> Rows<4> {
     Rows { titles: ["endpoint", "health", "took", "error"], rows: rows.collect() }
 }
 
-pub fn status(list: &[(String, StatusResponse)]) -> Rows<16> {
+pub(crate) fn status(list: &[(String, StatusResponse)]) -> Rows<16> {
     let titles = [
         "endpoint",
         "ID",
@@ -78,19 +78,19 @@ pub fn status(list: &[(String, StatusResponse)]) -> Rows<16> {
     Rows { titles, rows: rows.collect() }
 }
 
-pub fn hashes(list: &[(String, HashKvResponse)]) -> Rows<3> {
+pub(crate) fn hashes(list: &[(String, HashKvResponse)]) -> Rows<3> {
     let rows = list.iter().map(|(endpoint, reply)| [endpoint.clone(), reply.hash.to_string(), reply.hash_revision.to_string()]);
     Rows { titles: ["endpoint", "hash", "hash_revision"], rows: rows.collect() }
 }
 
 /// Etcdutl shows the hash in hexadecimal.
-pub fn file_status(status: &FileStatus) -> Rows<5> {
+pub(crate) fn file_status(status: &FileStatus) -> Rows<5> {
     let FileStatus { hash, revision, keys, bytes, version } = status;
     let row = [format!("{hash:x}"), revision.to_string(), keys.to_string(), human_bytes(*bytes), version.clone()];
     Rows { titles: ["hash", "revision", "total keys", "total size", "version"], rows: vec![row] }
 }
 
-pub fn file_hash(hash: &FileHash) -> Rows<3> {
+pub(crate) fn file_hash(hash: &FileHash) -> Rows<3> {
     let row = [hash.hash.to_string(), hash.revision.to_string(), hash.compact_revision.to_string()];
     Rows { titles: ["hash", "hash revision", "compact revision"], rows: vec![row] }
 }

@@ -19,7 +19,7 @@ use quorate_proto::{
 use std::io::{self, Write};
 
 /// The printer of this format.
-pub struct Simple {
+pub(crate) struct Simple {
     /// Print keys and values as `\x66\x6f\x6f`.
     pub hex: bool,
     /// Without it, keys and values are printed unchanged.

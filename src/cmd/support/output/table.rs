@@ -36,7 +36,7 @@ const BOX: Frame = Frame { left: "│ ", gap: " │ ", right: " │", padded_wid
 const NO_BOX: Frame = Frame { left: "", gap: "  ", right: "", padded_width_max: 300 };
 
 /// The printer of etcdctl's format `table`.
-pub struct Table;
+pub(crate) struct Table;
 
 impl Printer for Table {
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
@@ -73,14 +73,14 @@ fn write_box<const N: usize>(out: &mut dyn Write, list: Rows<N>) -> io::Result<(
 
 /// A table that is being written.
 #[derive(Default)]
-pub struct PagedTable {
+pub(crate) struct PagedTable {
     /// Widths of the longest texts so far. Later pages can only widen a column.
     widths: Vec<usize>,
 }
 
 impl PagedTable {
     /// Writes at least one row to a terminal of `screen` columns.
-    pub fn write(&mut self, out: &mut dyn Write, rows: &[Row<'_>], decode: Decode, screen: usize) -> io::Result<()> {
+    pub(crate) fn write(&mut self, out: &mut dyn Write, rows: &[Row<'_>], decode: Decode, screen: usize) -> io::Result<()> {
         let titles: Vec<Text> = rows[0].iter().map(|(name, cell)| Text::title(name, cell)).collect();
         let rows: Vec<Vec<Text>> = rows.iter().map(|row| row.iter().map(|(_, cell)| Text::of(cell, decode)).collect()).collect();
         let is_first = self.widths.is_empty();

@@ -8,7 +8,7 @@ use serde_norway::Value;
 
 const EXPRESSIBLE: &str = "YAML can express all JSON";
 
-pub fn to_string(data: &impl Serialize) -> String {
+pub(crate) fn to_string(data: &impl Serialize) -> String {
     let prefix = format!("#{:x}", rand::random::<u128>());
     let value = mark_ambiguous(serde_norway::to_value(data).expect(EXPRESSIBLE), &prefix);
     serde_norway::to_string(&value).expect(EXPRESSIBLE).replace(&prefix, "")

@@ -13,10 +13,10 @@ use quorate_core::{
 };
 
 /// Time for a member to accept a connection. Then it counts as failed.
-pub const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
-pub struct EndpointFlags {
+pub(crate) struct EndpointFlags {
     /// Address to listen on
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:23790")]
     pub listen_addr: String,
@@ -40,7 +40,7 @@ pub struct EndpointFlags {
 
 /// A member's address, with the priority and weight of its DNS record.
 #[derive(Debug)]
-pub struct MemberAddress {
+pub(crate) struct MemberAddress {
     pub url: String,
     pub priority: u16,
     pub weight: u16,
@@ -48,7 +48,7 @@ pub struct MemberAddress {
 
 impl MemberAddress {
     /// Returns `host:port`.
-    pub fn host_and_port(&self) -> &str {
+    pub(crate) fn host_and_port(&self) -> &str {
         self.url.split_once("://").map_or(&*self.url, |(_, rest)| rest).trim_end_matches('/')
     }
 }
@@ -56,7 +56,7 @@ impl MemberAddress {
 impl EndpointFlags {
     /// Returns the usable members from DNS, or else those of `--endpoints`. `own` is the proxy's
     /// address, and `ca` verifies members from DNS.
-    pub async fn targets(&self, own: SocketAddr, ca: Option<PathBuf>) -> anyhow::Result<Vec<MemberAddress>> {
+    pub(crate) async fn targets(&self, own: SocketAddr, ca: Option<PathBuf>) -> anyhow::Result<Vec<MemberAddress>> {
         let mut targets = if self.discovery_srv.is_empty() { Vec::new() } else { self.discover(ca).await? };
         if targets.is_empty() {
             let given = self.endpoints.iter().filter(|url| !url.is_empty());
@@ -101,6 +101,6 @@ impl EndpointFlags {
 }
 
 /// Returns the file that a flag names. An empty value names none.
-pub fn file(flag: &Option<String>) -> Option<PathBuf> {
+pub(crate) fn file(flag: &Option<String>) -> Option<PathBuf> {
     flag.as_ref().filter(|path| !path.is_empty()).map(PathBuf::from)
 }

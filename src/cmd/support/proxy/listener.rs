@@ -17,24 +17,24 @@ const RESERVED_FILES: u64 = 32;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The work of serving one connection.
-pub type Serving = BoxFuture<'static, anyhow::Result<()>>;
+pub(crate) type Serving = BoxFuture<'static, anyhow::Result<()>>;
 
 /// An open port.
-pub struct Listener {
+pub(crate) struct Listener {
     socket: TcpListener,
     pub address: SocketAddr,
 }
 
 impl Listener {
     /// Opens `host:port`, or `:port` on all interfaces.
-    pub async fn bind(address: &str) -> anyhow::Result<Self> {
+    pub(crate) async fn bind(address: &str) -> anyhow::Result<Self> {
         let complete = if address.starts_with(':') { format!("0.0.0.0{address}") } else { address.to_owned() };
         let socket = TcpListener::bind(complete).await.with_context(|| format!("cannot listen on {address}"))?;
         Ok(Self { address: socket.local_addr()?, socket })
     }
 
     /// Serves each connection in a separate task.
-    pub async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
+    pub(crate) async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).saturating_sub(RESERVED_FILES);
         // A client may need a second connection, to a member.
         let slots = Arc::new(Semaphore::new((files / 2).clamp(1, CONNECTIONS_MAX) as usize));

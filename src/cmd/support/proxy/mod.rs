@@ -6,6 +6,6 @@
 //! | [`listener`] | accepts connections, up to a limit |
 //! | [`process`] | log, runtime and exit code |
 
-pub mod endpoints;
-pub mod listener;
-pub mod process;
+pub(crate) mod endpoints;
+pub(crate) mod listener;
+pub(crate) mod process;

@@ -11,7 +11,7 @@ use serde_json::{
 use std::io::{self, Write};
 
 /// Writes a value on one line.
-pub fn line(out: &mut dyn Write, value: &impl Serialize) -> Result<(), CliError> {
+pub(crate) fn line(out: &mut dyn Write, value: &impl Serialize) -> Result<(), CliError> {
     value.serialize(&mut Serializer::with_formatter(&mut *out, GoFormatter)).map_err(io::Error::from)?;
     Ok(out.write_all(b"\n")?)
 }
@@ -34,7 +34,7 @@ impl Formatter for GoFormatter {
 }
 
 /// A message without changes.
-pub fn plain(message: &impl Name) -> JsonMessage {
+pub(crate) fn plain(message: &impl Name) -> JsonMessage {
     JsonMessage::new(message, Style::Etcdctl)
 }
 

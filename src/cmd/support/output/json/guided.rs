@@ -14,7 +14,7 @@ use serde::Serialize;
 use std::io::Write;
 
 #[derive(Serialize)]
-pub struct Plan<'r> {
+pub(crate) struct Plan<'r> {
     pub steps: &'r [PlanStep],
 }
 

@@ -12,7 +12,7 @@ use serde::Serialize;
 use std::io::Write;
 
 #[derive(Serialize)]
-pub struct Txn {
+pub(crate) struct Txn {
     /// The reply without its operations.
     #[serde(flatten)]
     head: JsonMessage,
@@ -34,7 +34,7 @@ enum OpReply {
 }
 
 impl Txn {
-    pub fn of(reply: &pb::TxnResponse) -> Self {
+    pub(crate) fn of(reply: &pb::TxnResponse) -> Self {
         let responses = reply.responses.iter().map(|op| Op {
             response: match &op.response {
                 Some(Response::ResponseTxn(txn)) => OpReply::Txn { response_txn: Self::of(txn) },
@@ -48,7 +48,7 @@ impl Txn {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Watch<'r> {
+pub(crate) struct Watch<'r> {
     header: Option<JsonMessage>,
     /// `null` when there are none.
     events: Option<Vec<JsonMessage>>,
@@ -59,7 +59,7 @@ pub struct Watch<'r> {
 }
 
 impl<'r> Watch<'r> {
-    pub fn of(reply: &'r pb::WatchResponse) -> Self {
+    pub(crate) fn of(reply: &'r pb::WatchResponse) -> Self {
         Self {
             header: reply.header.as_ref().map(plain),
             events: (!reply.events.is_empty()).then(|| reply.events.iter().map(plain).collect()),
@@ -73,7 +73,7 @@ impl<'r> Watch<'r> {
 
 /// A reply about leases: the fields of the header stand among its own.
 #[derive(Serialize)]
-pub struct Lease<T> {
+pub(crate) struct Lease<T> {
     #[serde(flatten)]
     header: JsonMessage,
     #[serde(flatten)]
@@ -81,13 +81,13 @@ pub struct Lease<T> {
 }
 
 impl<T: Serialize> Lease<T> {
-    pub fn new(header: &Option<pb::ResponseHeader>, fields: T) -> Self {
+    pub(crate) fn new(header: &Option<pb::ResponseHeader>, fields: T) -> Self {
         Self { header: plain(&header.unwrap_or_default()), fields }
     }
 }
 
 #[derive(Serialize)]
-pub struct Grant<'r> {
+pub(crate) struct Grant<'r> {
     #[serde(rename = "ID")]
     pub id: i64,
     #[serde(rename = "TTL")]
@@ -99,7 +99,7 @@ pub struct Grant<'r> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub struct TimeToLive {
+pub(crate) struct TimeToLive {
     id: i64,
     ttl: i64,
     granted_ttl: i64,
@@ -108,14 +108,14 @@ pub struct TimeToLive {
 }
 
 impl TimeToLive {
-    pub fn of(reply: &pb::LeaseTimeToLiveResponse) -> Self {
+    pub(crate) fn of(reply: &pb::LeaseTimeToLiveResponse) -> Self {
         let keys = (!reply.keys.is_empty()).then(|| reply.keys.iter().map(|key| BASE64_STANDARD.encode(key)).collect());
         Self { id: reply.id, ttl: reply.ttl, granted_ttl: reply.granted_ttl, keys }
     }
 }
 
 #[derive(Serialize)]
-pub struct Leases {
+pub(crate) struct Leases {
     leases: Vec<LeaseId>,
 }
 
@@ -125,14 +125,14 @@ struct LeaseId {
 }
 
 impl Leases {
-    pub fn of(reply: &pb::LeaseLeasesResponse) -> Self {
+    pub(crate) fn of(reply: &pb::LeaseLeasesResponse) -> Self {
         Self { leases: reply.leases.iter().map(|lease| LeaseId { id: lease.id }).collect() }
     }
 }
 
 /// A header whose ids can be hexadecimal.
 #[derive(Serialize)]
-pub struct Header {
+pub(crate) struct Header {
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,7 +143,7 @@ pub struct Header {
 
 /// A member whose id can be hexadecimal.
 #[derive(Serialize)]
-pub struct Member {
+pub(crate) struct Member {
     #[serde(rename = "ID", skip_serializing_if = "Option::is_none")]
     id: Option<String>,
     #[serde(flatten)]
@@ -161,7 +161,7 @@ struct Members {
 }
 
 /// The printer of this format.
-pub struct Json {
+pub(crate) struct Json {
     /// Print ids of members and clusters as hexadecimal strings.
     pub hex: bool,
 }
@@ -200,7 +200,7 @@ impl Json {
 }
 
 #[derive(Serialize)]
-pub struct Health<'r> {
+pub(crate) struct Health<'r> {
     endpoint: &'r str,
     health: bool,
     took: &'r str,
@@ -209,7 +209,7 @@ pub struct Health<'r> {
 }
 
 impl<'r> Health<'r> {
-    pub fn of(health: &'r output::Health) -> Self {
+    pub(crate) fn of(health: &'r output::Health) -> Self {
         let error = health.error.as_deref();
         Self { endpoint: &health.endpoint, health: error.is_none(), took: &health.took, error }
     }
@@ -217,14 +217,14 @@ impl<'r> Health<'r> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Status<'r> {
+pub(crate) struct Status<'r> {
     pub endpoint: &'r str,
     pub status: JsonMessage,
 }
 
 /// Summary of a snapshot file. Etcdutl prints zero values too.
 #[derive(Serialize)]
-pub struct FileStatus<'r> {
+pub(crate) struct FileStatus<'r> {
     hash: u32,
     revision: i64,
     #[serde(rename = "totalKey")]
@@ -235,7 +235,7 @@ pub struct FileStatus<'r> {
 }
 
 impl<'r> FileStatus<'r> {
-    pub fn of(status: &'r backup::FileStatus) -> Self {
+    pub(crate) fn of(status: &'r backup::FileStatus) -> Self {
         let backup::FileStatus { hash, revision, keys, bytes, version } = status;
         Self { hash: *hash, revision: *revision, keys: *keys, bytes: *bytes, version }
     }
@@ -244,20 +244,20 @@ impl<'r> FileStatus<'r> {
 /// HashKV of a snapshot file.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct FileHash {
+pub(crate) struct FileHash {
     hash: u32,
     hash_revision: i64,
     compact_revision: i64,
 }
 
 impl FileHash {
-    pub fn of(found: &backup::FileHash) -> Self {
+    pub(crate) fn of(found: &backup::FileHash) -> Self {
         Self { hash: found.hash, hash_revision: found.revision, compact_revision: found.compact_revision }
     }
 }
 
 #[derive(Serialize)]
-pub struct HashKv<'r> {
+pub(crate) struct HashKv<'r> {
     #[serde(rename = "Endpoint")]
     pub endpoint: &'r str,
     #[serde(rename = "HashKV")]

@@ -33,7 +33,7 @@ static FIELDS: LazyLock<HashMap<(&str, u32), [&str; 3]>> = LazyLock::new(|| {
 });
 
 /// Decodes a stored object. Returns `None` for all other values.
-pub fn decode(value: &[u8]) -> Option<Value> {
+pub(crate) fn decode(value: &[u8]) -> Option<Value> {
     let envelope = Fields::read(value.strip_prefix(b"k8s\0")?)?;
     let names = Fields::read(envelope.bytes(1))?;
     let (api_version, kind) = (names.text(1)?, names.text(2).filter(|kind| !kind.is_empty())?);
