@@ -13,7 +13,6 @@ use super::{
     figures::{Figures, LatencyUs, rounded},
     timeline::{Slot, Timeline},
 };
-use futures_util::stream::StreamExt;
 
 /// Longest recorded latency. Longer ones count as this.
 const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;

@@ -1,7 +1,8 @@
 //! `help`: prints the help of a command or a topic.
 //!
-//! [`examples`] adds examples to the commands, [`topics`] has the topics, and [`reference`](mod@reference) writes all
-//! of it to `docs/cli.md`.
+//! - [`examples`] adds examples to the commands.
+//! - [`topics`] has the texts of the topics.
+//! - [`mod@reference`] writes all of it to `docs/cli.md`.
 
 mod examples;
 pub(crate) mod reference;

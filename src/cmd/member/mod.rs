@@ -4,7 +4,7 @@
 //! and `remove` when the binary is called as `quorate`. They need several steps:
 //!
 //! ```text
-//! guided ──► cluster_status   fetch the member list and the status of every member
+//! guided ──► cluster::status  fetch the member list and the status of every member
 //!    ▲   ──► plan             decide the next step (pure)
 //!    └──────── execute it, then start over until nothing is left to do
 //! ```

@@ -8,7 +8,7 @@
 //!
 //! - [`flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
 //!   [`help`] prints them.
-//! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`], [`urls`] and
+//! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`] and
 //!   [`gates`] for their groups of flags.
 //! - [`signals`] stops the server, [`notify`] reports to systemd that it is ready.
 //!

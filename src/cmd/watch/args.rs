@@ -8,7 +8,6 @@ use crate::cmd::support::{
     key::{bytes, open_range},
     watcher::Watch,
 };
-use bytes::Bytes;
 use clap::Parser;
 use std::{ffi::OsString, os::unix::ffi::OsStrExt};
 
@@ -141,6 +140,7 @@ fn number(text: &str) -> Result<i64, NumberError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
 
     fn list(words: &str) -> Vec<OsString> {
         words.split_whitespace().map(Into::into).collect()

@@ -2,7 +2,7 @@
 //!
 //! - [`args`] reads the key, the range and the command from arguments, environment and interactive
 //!   lines.
-//! - [`stream`] keeps the watches alive when connections are lost.
+//! - [`Watcher`] keeps the watches alive when connections are lost.
 //! - [`exec`] runs the command for an event.
 
 mod args;

@@ -11,7 +11,7 @@ use crate::cmd::support::{
     client::{Client, Retry, RpcError},
     error::{CliError, Kind},
 };
-use quorate_core::offline::backup::{position, record};
+use quorate_core::offline::backup::position;
 use std::time::Duration;
 
 /// Bytes of records in one step.
@@ -210,6 +210,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_core::offline::backup::record;
 
     #[test]
     fn large_revisions_are_sent_in_parts() {

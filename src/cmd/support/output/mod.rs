@@ -1,5 +1,5 @@
 //! Prints replies. A command passes a [`Reply`] and never formats it itself; each format is a
-//! [`Printer`].
+//! [`reply::Printer`].
 //!
 //! | format | for |
 //! |---|---|
@@ -48,8 +48,9 @@ pub(crate) use guided::{MemberDetail, PlanStep, Votes};
 pub(crate) use layout::Layout;
 pub(crate) use list::{FirstRow, List, Output, RowOptions, clear_screen, line};
 pub(crate) use lossless::{from_lossless, lossless};
-pub(crate) use reply::{Health, Reply};
+pub(crate) use reply::Reply;
 pub(crate) use reply_rows::{event_cell, key_row};
+pub(crate) use rows::Health;
 
 #[cfg(test)]
 pub(crate) mod samples;

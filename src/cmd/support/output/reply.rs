@@ -3,6 +3,7 @@
 use super::{
     auth::AuthReply,
     guided::{MemberDetail, PlanStep},
+    rows::Health,
 };
 use crate::cmd::support::error::CliError;
 use quorate_core::offline::backup::{FileHash, FileStatus};
@@ -13,16 +14,6 @@ use quorate_proto::etcdserverpb::{
     ResponseHeader, StatusResponse, TxnResponse, WatchResponse,
 };
 use std::io::Write;
-
-/// The health of one endpoint.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Health {
-    pub endpoint: String,
-    /// Duration of the request as printed. Empty if there was no connection.
-    pub took: String,
-    /// Why it is not healthy.
-    pub error: Option<String>,
-}
 
 /// A reply to print.
 #[derive(Clone, Copy, Debug)]
@@ -112,6 +103,6 @@ pub(crate) trait Printer {
     /// Writes the reply.
     ///
     /// # Errors
-    /// [`Kind::Unsupported`] if this format cannot print the reply; errors of writing.
+    /// Exit code 4 if this format cannot print the reply; errors of writing.
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError>;
 }

@@ -1,10 +1,19 @@
 //! Replies about members and endpoints as rows of texts. `simple` joins them with commas and
 //! `table` draws them.
 
-use super::reply::Health;
 use crate::cmd::support::gotext::human_bytes;
 use quorate_core::offline::backup::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};
+
+/// The health of one endpoint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Health {
+    pub endpoint: String,
+    /// Duration of the request as printed. Empty if there was no connection.
+    pub took: String,
+    /// Why it is not healthy.
+    pub error: Option<String>,
+}
 
 /// Column titles and the rows below them.
 pub(crate) struct Rows<const N: usize> {

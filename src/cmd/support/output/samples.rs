@@ -2,7 +2,8 @@
 
 use super::{
     MemberDetail, PlanStep, Votes,
-    reply::{Health, Printer, Reply},
+    reply::{Printer, Reply},
+    rows::Health,
 };
 use crate::cmd::support::error::Kind;
 use quorate_proto::{
