@@ -1,9 +1,9 @@
 //! Membership changes: our own type, and the bytes that the `raft` crate stores in log entries.
 //!
-//! Only one member changes at a time; joint configurations are not used.
+//! Only one member changes at a time; joint consensus (Raft paper, section 6) is not used.
 //!
-//! The bytes are protobuf, because the crate decodes them when a change is proposed. Its decoder
-//! has a known weakness on malicious input. So we decode and encode every change with `prost`
+//! The bytes are protobuf, because the crate decodes them when a change is proposed. We do not
+//! trust its decoder with bytes from the network. So we decode and encode every change with `prost`
 //! first, and the crate sees only bytes that we have written.
 
 use bytes::Bytes;

@@ -1,9 +1,9 @@
 //! Converts between the types of the `raft` crate and ours: peer messages, log entries,
 //! configurations.
 //!
-//! Messages from other members are validated here, because the crate trusts its input and panics on
-//! invalid messages. Checked are message kinds, sizes, the order of entries, and requests that must
-//! have exactly one entry. Bytes are shared, never copied.
+//! Messages from other members are validated here, because the crate trusts its input. The checks
+//! cover the kind of a message, its sizes, and the number and order of its entries. Bytes are
+//! shared, never copied.
 
 use quorate_proto::peer as wire;
 use raft::{
@@ -22,7 +22,7 @@ const ENTRIES_MAX: usize = 1 << 17;
 const MEMBERS_MAX: usize = 64;
 /// Limit of bytes in the context of a received message.
 const CONTEXT_BYTES_MAX: usize = 256;
-/// Bytes of entries in an append that is sent. A single entry may be larger.
+/// The size limit for the entries of one outgoing append, in bytes. A single entry may be larger.
 pub const APPEND_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Why a message from another member is rejected.
@@ -212,7 +212,7 @@ fn from_wire_entry(entry: wire::Entry) -> Result<Entry, String> {
     let kind = LogKind::from_number(entry.r#type).ok_or("unknown kind")?;
     let data = match kind {
         LogKind::Proposal => entry.data,
-        // Encoded again by us, since the `raft` crate will decode it.
+        // The change is encoded again, so that the `raft` crate decodes only bytes that we wrote.
         LogKind::ConfChange => conf_change::encode(conf_change::decode(&entry.data)?),
     };
     Ok(to_raft_entry(LogEntry { index: entry.index, term: entry.term, kind, data, context: entry.context }))
@@ -273,8 +273,7 @@ pub(super) fn conf_state(configuration: &Configuration) -> ConfState {
     state
 }
 
-/// Converts a configuration, with ids in ascending order. The `raft` crate has them in a hash
-/// table.
+/// Converts a configuration. The ids are sorted, because the `raft` crate lists them in any order.
 pub(super) fn configuration(state: &ConfState) -> Configuration {
     let sorted = |ids: &[u64]| {
         let mut ids = ids.to_vec();

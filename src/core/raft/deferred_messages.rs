@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 
 use raft::eraftpb::{Message, MessageType};
 
-/// Read-index requests that may wait for a new leader's first commit.
+/// At most this many read-index requests wait for a new leader's first commit. More are dropped.
 const READS_MAX: usize = 1024;
-/// Membership changes that may wait until the previous one is applied.
+/// At most this many membership changes wait until the previous one is applied. More are dropped.
 const CHANGES_MAX: usize = 64;
 
 /// Which messages must be deferred at the moment.
@@ -16,12 +16,11 @@ pub(super) struct Deferral {
     /// Read-index requests: the leader has not committed in its term yet, so it does not know the
     /// newest commit index.
     pub reads: bool,
-    /// Membership changes. An earlier one is not applied yet, and the `raft` crate would replace
-    /// this one by an empty entry. Or leadership is being transferred.
+    /// Membership changes: leadership is being transferred, or an earlier change is not applied
+    /// yet. The `raft` crate would replace a second change by an empty entry.
     pub changes: bool,
 }
 
-/// The deferred messages.
 #[derive(Default)]
 pub(super) struct DeferredMessages {
     reads: Vec<Message>,
@@ -60,7 +59,6 @@ impl DeferredMessages {
         }
     }
 
-    /// Whether no message is waiting.
     pub(crate) fn is_empty(&self) -> bool {
         self.reads.is_empty() && self.changes.is_empty()
     }
@@ -74,7 +72,7 @@ impl DeferredMessages {
             let reads = std::mem::take(&mut self.reads);
             released.extend(reads.into_iter().filter(|_| leads));
         }
-        // One at a time: the first change defers the others again.
+        // A leader releases one change at a time, because the next must wait until it is applied.
         let changes = if leads { usize::from(!deferral.changes).min(self.changes.len()) } else { self.changes.len() };
         released.extend(self.changes.drain(..changes));
         released

@@ -18,8 +18,8 @@ pub struct Effects {
     pub write: Option<LogWrite>,
     /// Committed entries to apply, in order.
     pub committed: Vec<Committed>,
-    /// Position of a received snapshot that must replace the state machine, after the entries that
-    /// were committed before. [`super::Node::snapshot_installed`] reports it.
+    /// The position of a received snapshot. The caller applies all earlier committed entries,
+    /// replaces the state machine by the snapshot, and calls [`super::Node::snapshot_installed`].
     pub install_snapshot: Option<LogPoint>,
     /// Finished read-index rounds. A read may start once its index is applied.
     pub reads: Vec<ReadReady>,
@@ -38,7 +38,8 @@ impl Effects {
     }
 }
 
-/// A finished read-index round.
+/// A finished read-index round: a quorum has confirmed the leader, which makes a read linearizable
+/// without a log entry (Raft paper, section 8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadReady {
     /// The number given to [`super::Node::read_index`].
@@ -52,7 +53,7 @@ pub struct ReadReady {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
     pub term: u64,
-    /// 0 if there is none.
+    /// The id of the leader, or 0 if none is known.
     pub leader: u64,
     pub is_self: bool,
 }

@@ -15,7 +15,6 @@ impl LastContact {
         self.now += 1;
     }
 
-    /// Records a message from this member.
     pub(crate) fn record(&mut self, member: u64) {
         self.last.insert(member, self.now);
     }

@@ -12,8 +12,14 @@
 //! - A node has no thread and no clock. It draws its election timeouts from a seed.
 //!   So a test can run whole clusters on one thread.
 //! - Durable data goes through [`LogStore`]. The crate `quorate-storage` keeps it in files.
-//! - [`bootstrap`] writes the first log entries of a new cluster. [`recover()`] repairs a log after
-//!   a crash, before a node runs on it.
+//!
+//! | purpose | public interface |
+//! |---|---|
+//! | running a member | [`Node`], [`NodeOptions`], [`Status`], [`ProposeError`] |
+//! | its output | [`Effects`], [`Committed`], [`ReadReady`], [`Leadership`] |
+//! | the log | [`LogStore`], [`LogWrite`], [`LogEntry`], [`HardState`], [`LogFault`] |
+//! | membership | [`MembershipChange`], [`Configuration`], [`AppliedState`] |
+//! | preparing a log for a node | [`bootstrap`], [`recover()`], [`start_after_repair`] |
 //!
 //! **Membership changes.** A new configuration takes effect when its entry is *applied*, not when
 //! it is committed. The change goes through the apply thread like any other entry and returns as

@@ -3,14 +3,14 @@
 
 use std::collections::VecDeque;
 
-/// Bytes of log between two marks.
+/// A mark is recorded each time the log has grown by this many bytes.
 const MARK_EVERY: u64 = 1024 * 1024;
 
 /// Log size by index. Entries from before the start of this process count as 0 bytes.
 #[derive(Default)]
 pub(super) struct LogGrowth {
     total: u64,
-    /// Index and total size at about every mebibyte, ascending.
+    /// Pairs of an index and the value of `total` at that index, ascending.
     marks: VecDeque<(u64, u64)>,
 }
 

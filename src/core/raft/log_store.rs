@@ -16,8 +16,8 @@ pub struct LogPoint {
     pub term: u64,
 }
 
-/// Term and vote, which a member must not forget, and the commit index. The commit index may lag;
-/// it only saves time after a restart.
+/// The term and vote, which must survive a crash (Raft paper, figure 2), and the commit index. The
+/// commit index may lag; it only saves time after a restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     pub term: u64,
@@ -36,7 +36,6 @@ impl HardState {
     }
 }
 
-/// The kind of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogKind {
     Proposal = 0,
@@ -55,7 +54,6 @@ impl LogKind {
     }
 }
 
-/// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
     pub index: u64,

@@ -1,19 +1,18 @@
 //! Checks terms and indexes of received messages for values that no correct member sends.
 //!
-//! A member stores a higher term as soon as a message contains it, and terms never decrease. One
-//! forged message with the highest possible term would make further elections impossible, also
-//! after restarts. Any holder of a peer certificate could send it.
+//! A member stores a higher term as soon as a message contains it, and terms never decrease. So a
+//! forged term must not use up the numbers that later elections need.
 
 use quorate_proto::peer as wire;
 use raft::eraftpb::MessageType;
 
 use super::convert::InvalidMessage;
 
-/// [`term_max`] on a machine whose clock is not set.
+/// The lowest value of [`term_max`]. It applies on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
-/// How far a term may always be ahead of this member's, also if its clock was set back.
+/// A term that is at most this far above the member's own is accepted, even with a wrong clock.
 const TERMS_AHEAD_MIN: u64 = 16;
-/// Messages that must have a term. The `raft` crate does not compare a term of 0 with its own.
+/// The kinds of messages that are rejected if they have no term.
 const NEED_TERM: [MessageType; 7] = [
     MessageType::MsgHeartbeat,
     MessageType::MsgAppend,
@@ -26,17 +25,17 @@ const NEED_TERM: [MessageType; 7] = [
 /// How far an index may be ahead of this member's log. A leader needs years to write this many entries.
 const INDEXES_AHEAD_MAX: u64 = 1 << 40;
 
-/// Returns the highest plausible term: no cluster has had an election in every millisecond since 1970.
+/// Returns the highest term that a member accepts, at `unix_millis` milliseconds since 1970. No
+/// real cluster has had an election in every millisecond since then.
 ///
 /// All members have about the same limit, and it rises faster than their terms. So they can still
-/// elect leaders after a forged term just below it. A limit only relative to a member's term would
-/// exclude members that missed the forged message.
+/// elect leaders after a forged term just below it. A limit relative to each member's own term
+/// would exclude the members that missed the forged message.
 pub fn term_max(unix_millis: u64) -> u64 {
     unix_millis.max(TERM_MAX_WITHOUT_CLOCK)
 }
 
-/// Checks the terms and indexes of a message, with the term, the last index and the time of the member
-/// that receives it.
+/// Checks the terms and indexes of a message. The other arguments describe the receiving member.
 pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, unix_millis: u64) -> Result<(), InvalidMessage> {
     let lacks_term = message.term == 0 && NEED_TERM.iter().any(|kind| *kind as i32 == message.r#type);
     if lacks_term || message.term > term_max(unix_millis).max(own_term.saturating_add(TERMS_AHEAD_MIN)) {
@@ -45,7 +44,7 @@ pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, uni
     if message.request_snapshot > last_index {
         return Err(InvalidMessage::Index(message.request_snapshot));
     }
-    // Only a leader gets these, for entries that it has sent.
+    // A follower can acknowledge only entries that this member has sent to it as the leader.
     let is_acknowledgment = message.r#type == MessageType::MsgAppendResponse as i32 && !message.reject;
     if is_acknowledgment && message.term >= own_term && message.index > last_index {
         return Err(InvalidMessage::Index(message.index));

@@ -41,11 +41,12 @@ use super::{
     removed_member::RemovalNotice,
 };
 
-/// Appends in flight to one follower. Source: etcd.
+/// The leader sends a follower at most this many appends that are not acknowledged yet. Source:
+/// etcd 3.7, `server/etcdserver/raft.go`.
 const APPENDS_IN_FLIGHT_MAX: usize = 512;
-/// Bytes of proposals on a leader that are not committed yet.
+/// A leader refuses proposals while this many bytes are not committed ([`ProposeError::Backlog`]).
 const UNCOMMITTED_BYTES_MAX: u64 = 32 * 1024 * 1024;
-/// Bytes of committed entries in one poll, so that a long log is replayed in parts.
+/// One poll returns about this many bytes of committed entries, so a long log is replayed in parts.
 const COMMITTED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Deferred messages are dropped after this many election timeouts.
 const DEFERRED_FOR_ELECTIONS: usize = 3;
@@ -53,18 +54,18 @@ const DEFERRED_FOR_ELECTIONS: usize = 3;
 /// The settings of a node, fixed while it runs.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeOptions {
-    /// Not 0.
+    /// The id of this member, which must not be 0.
     pub id: u64,
     /// Shortest election timeout in ticks; the actual one is up to twice as long. At least 2.
     pub election_ticks: usize,
     /// Seed of the election timeouts. Members need different seeds, or their elections collide.
     pub election_seed: u64,
     pub pre_vote: bool,
-    /// Differs at each start of the member: responses to read rounds of an earlier run are ignored.
+    /// A number that differs at each start, so read-index responses for an earlier run are ignored.
     pub start_nonce: u64,
     /// Bytes of durable entries that are kept in memory for followers.
     pub window_bytes_max: usize,
-    /// Bytes of entries in one append.
+    /// The size limit for the entries of one append, in bytes.
     pub append_bytes_max: u64,
     /// The log is truncated only if at least this many entries can be removed.
     pub cut_entries_min: u64,
@@ -88,7 +89,7 @@ pub struct Node {
     cut: Option<LogPoint>,
     /// Membership changes that are committed and not applied, by index.
     changes: BTreeMap<u64, MembershipChange>,
-    /// Position of the last received snapshot, which contains every change up to there.
+    /// The position of the last received snapshot. It contains all membership changes up to there.
     received: LogPoint,
     deferred: DeferredMessages,
     log_growth: LogGrowth,
@@ -101,7 +102,7 @@ pub struct Node {
     hold_committed: bool,
     /// The highest index reported as applied. The `raft` crate may learn it later.
     applied: u64,
-    /// The wall clock, which limits the terms of messages. The caller sets it.
+    /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
 }
 
@@ -119,7 +120,8 @@ struct PendingInstall {
 }
 
 impl Node {
-    /// Starts a node on a log that [`super::recover`] has prepared. `applied` is from the backend.
+    /// Starts a node on a log that [`super::recover()`] has prepared. `applied` is from the
+    /// backend.
     ///
     /// # Panics
     /// If the state is inconsistent.
@@ -213,7 +215,7 @@ impl Node {
     }
 
     /// Skips most of the first election timeout: no leader exists when a whole cluster starts.
-    /// Source: etcd, `--initial-election-tick-advance`.
+    /// Source: etcd 3.7, `server/etcdserver/server.go`.
     pub fn skip_first_wait(&mut self) {
         for _ in 1..self.options.election_ticks {
             self.set_election_timeout();
@@ -238,7 +240,9 @@ impl Node {
         self.propose_entries(entries)
     }
 
-    /// Proposes a membership change. The state machine gets `context`. Only one can be pending.
+    /// Proposes a membership change. The state machine gets `context` as the data of the entry.
+    /// Returns [`ProposeError::ChangePending`] on a leader whose previous change is not applied
+    /// yet.
     pub fn propose_change(&mut self, change: MembershipChange, context: Bytes) -> Result<(), ProposeError> {
         if self.raw.raft.state == StateRole::Leader && self.raw.raft.has_pending_conf() {
             return Err(ProposeError::ChangePending);
@@ -326,8 +330,8 @@ impl Node {
         self.step_checked(message);
     }
 
-    /// Transfers leadership to `member`. A follower asks its leader to. Ends after an election
-    /// timeout.
+    /// Transfers leadership to `member`. A follower forwards the request to its leader. The attempt
+    /// is abandoned after one election timeout.
     pub fn transfer_leader(&mut self, member: u64) {
         self.raw.transfer_leader(member);
     }
@@ -370,9 +374,8 @@ impl Node {
     /// heartbeats announce that the change is committed. An append may be lost or refused, and the
     /// other members may be too few to learn of it without this one.
     ///
-    /// It must not commit: the `raft` crate would look up the leader's own progress, which is gone,
-    /// and panic. It must not serve reads: if one voter is left, the crate takes any leader for
-    /// that voter.
+    /// It must neither commit entries nor serve reads, because the `raft` crate assumes for both
+    /// that the leader is a voter.
     fn is_removed_leader(&self) -> bool {
         self.raw.raft.state == StateRole::Leader && self.raw.raft.prs().get(self.options.id).is_none()
     }
@@ -461,8 +464,8 @@ impl Node {
         convert::configuration(&self.raw.raft.prs().conf().to_conf_state())
     }
 
-    /// Holds committed entries back, or stops doing so, when the state machine is overloaded. They
-    /// stay in the log, except for a limited part that comes with each other effect.
+    /// Turns backpressure from an overloaded state machine on or off. While it is on, committed
+    /// entries alone cause no effects. A limited batch of them still accompanies each other effect.
     pub fn hold_committed(&mut self, hold: bool) {
         self.hold_committed = hold;
     }
@@ -617,7 +620,7 @@ impl Node {
         }
     }
 
-    /// The read round of this context, if this member began it since its last start.
+    /// Returns the finished read-index round, unless another member or an earlier run began it.
     fn read_ready(&self, context: &[u8], index: u64) -> Option<ReadReady> {
         let request = read_context::decode(context, self.options.id, self.options.start_nonce)?;
         Some(ReadReady { request, index })
@@ -639,7 +642,7 @@ impl Node {
     }
 
     fn release_deferred(&mut self) {
-        // A former leader that knows no new leader has no one to forward them to.
+        // The messages keep waiting until there is a leader to which they can be forwarded.
         if self.deferred.is_empty() || self.raw.raft.leader_id == 0 {
             return;
         }

@@ -22,8 +22,9 @@ use super::{
     log_store::{LogFault, LogPoint, LogState, LogStore},
 };
 
-/// Bytes that are read from the log store for followers in one turn. A follower that returns may need
-/// gigabytes, and other messages must not wait for them.
+/// One turn reads at most this many bytes from the log store for followers. A turn ends when
+/// [`super::Node::poll`] returns `None`. A follower that returns may need gigabytes, and other
+/// messages must not wait for them.
 const SENT_PER_TURN: u64 = 2 * 1024 * 1024;
 
 /// Implements [`Storage`] over a [`LogStore`].
@@ -177,7 +178,7 @@ impl Storage for RaftStorage {
         let mut entries = Vec::new();
         let mut bytes = 0;
         if low < window_first {
-            // Only entries for followers can wait.
+            // A read for a follower can be postponed. Entries to be applied are read at once.
             let is_for_follower = context.can_async();
             if is_for_follower && self.sendable.get() == 0 {
                 self.is_sending_postponed.set(true);
@@ -248,8 +249,7 @@ impl Storage for RaftStorage {
     }
 }
 
-/// The `raft` crate panics on any error but its own. The server treats the panic as a fault of this
-/// member.
+/// Wraps a fault for the `raft` crate, which ends the thread with it. The member then stops.
 fn fault(fault: LogFault) -> raft::Error {
     raft::Error::Store(StorageError::Other(Box::new(fault)))
 }

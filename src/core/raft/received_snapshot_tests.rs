@@ -23,7 +23,6 @@ fn snapshot_at(index: u64) -> wire::Message {
     wire::Message { r#type: SNAPSHOT_KIND, from: 1, to: 2, term: 5, snapshot: Some(snapshot), ..wire::Message::default() }
 }
 
-/// The `raft` crate looked for entries that the reset of the log had removed, and panicked.
 #[test]
 fn no_campaign_while_a_snapshot_is_installed() {
     let log = Arc::new(MemoryLog::default());

@@ -15,7 +15,7 @@ use super::{
 /// # Panics
 /// If the log isn't empty or there are no members. Callers check both.
 ///
-/// Source: etcd, `Bootstrap` of its raft library.
+/// Source: `bootstrap.go` in `go.etcd.io/raft/v3`.
 pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(), LogFault> {
     assert!(log.state()?.is_empty(), "only an empty log can be given its first entries");
     assert!(!members.is_empty(), "a cluster has members");
@@ -27,9 +27,9 @@ pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(
     log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }])
 }
 
-/// Starts the empty log of a repaired member after the state that it has fetched.
+/// Starts the empty log of a repaired member after the snapshot that it has fetched.
 pub fn start_after_repair(log: &dyn LogStore, applied: &AppliedState, member: u64) -> Result<(), LogFault> {
-    // The vote for itself keeps it from voting twice in this term.
+    // The member's earlier vote is lost. A vote for itself keeps it from voting twice in this term.
     let hard_state = Some(HardState { term: applied.term, vote: member, commit: applied.index });
     log.write(&[LogWrite { reset: Some(applied.point()), hard_state, ..LogWrite::default() }])
 }

@@ -69,8 +69,6 @@ fn a_removed_leader_serves_no_reads() {
     }
 }
 
-/// The `raft` crate panicked when the last voter campaigned with log entries that were not durable
-/// yet.
 #[test]
 fn the_last_voter_campaigns_only_when_its_log_is_durable() {
     let (mut node, log) = node_of(1..=2);
@@ -99,10 +97,8 @@ fn the_last_voter_campaigns_only_when_its_log_is_durable() {
     assert_eq!((node.status().role, node.status().committed), (Role::Leader, 5));
 }
 
-/// The `raft` crate panicked when a removed leader got a late acknowledgement or finished a write:
-/// it looked up the leader's own progress, which is gone. Stepping down at once is no solution: if
-/// the last append was refused, the last voter did not learn of the removal and waited for a vote
-/// that could not come.
+/// A removed leader must not step down at once: if the last append was refused, the last voter did
+/// not learn of the removal and waited for a vote that could not come.
 #[test]
 fn a_removed_leader_announces_its_removal_and_commits_nothing() {
     let (mut node, log) = node_of(1..=3);

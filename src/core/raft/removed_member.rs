@@ -4,10 +4,10 @@
 //! disk before the change is applied. If the removed member exited too early, the others would
 //! still count its vote. The last one of two members would wait for that vote forever.
 //!
-//! So the removed member keeps running for a while (see `core/server/removal`) and responds like
-//! any member. As a leader it announces the commit index with its heartbeats. Otherwise it sends
-//! vote requests that it can't win: the `raft` crate takes the commit index from them. Members that
-//! already know of the removal refuse its connections.
+//! So the removed member keeps running for a while (see `core/server/members/removal.rs`) and
+//! responds like any member. As a leader it announces the commit index with its heartbeats.
+//! Otherwise it sends vote requests that it can't win: the `raft` crate takes the commit index from
+//! them. Members that already know of the removal refuse its connections.
 
 use quorate_proto::peer as wire;
 use raft::eraftpb::MessageType;

@@ -6,7 +6,6 @@ use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmA
 
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
-/// The kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlarmKind {
     NoSpace = 1,
@@ -29,7 +28,7 @@ impl AlarmKind {
         }
     }
 
-    /// Returns the command that raises or disarms it. Earlier builds ignore kinds that they do not know.
+    /// Returns the request that raises or disarms this alarm. Earlier builds ignore unknown kinds.
     pub fn request(self, action: AlarmAction, member_id: u64) -> AlarmRequest {
         AlarmRequest { action: action.into(), member_id, alarm: self as i32 }
     }
@@ -66,7 +65,7 @@ impl Alarms {
         Ok(Self { raised })
     }
 
-    /// Raises an alarm; raising it again changes nothing.
+    /// Raises an alarm, unless it is raised. `RepairRequested` also raises `Damaged`.
     pub fn raise(&mut self, kind: AlarmKind, member: u64, out: &Generation) {
         if kind == AlarmKind::RepairRequested {
             self.raise(AlarmKind::Damaged, member, out);
@@ -76,7 +75,8 @@ impl Alarms {
         }
     }
 
-    /// Disarms an alarm. `false` if it was not raised.
+    /// Disarms an alarm. `Corrupt` includes `Damaged`, which includes `RepairRequested`. Returns
+    /// whether one of them was raised.
     pub fn disarm(&mut self, kind: AlarmKind, member: u64, out: &Generation) -> bool {
         let was = self.raised.remove(&(kind, member));
         if was {

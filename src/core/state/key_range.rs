@@ -27,7 +27,7 @@ impl KeyRange {
     /// Converts the two fields of a request. An empty `range_end` means the single key, one zero
     /// byte means no upper bound.
     ///
-    /// Source: etcd 3.7, `RangeRequest`.
+    /// Source: etcd 3.7, `RangeRequest` in `api/etcdserverpb/rpc.proto`.
     pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
         if range_end.is_empty() {
             Self::One(key.clone())

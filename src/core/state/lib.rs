@@ -3,15 +3,19 @@
 //! The same log entries lead to the same state on every member. So there is no clock, randomness,
 //! thread or I/O in this crate.
 //!
-//! - [`apply`] applies committed entries one by one and changes the other parts
-//! - [`mvcc`] stores keys with their history; [`lease`] the leases and the keys attached to them
-//! - [`auth`] stores users, roles and tokens, and checks permissions
-//! - [`membership`] stores the members of the cluster; [`alarm`] their alarms
-//! - [`prefix_quota`] limits the keys below prefixes
-//! - [`tree`] presents the keys as files and directories, for the HTTP keys API
-//! - [`etcd`] converts the state to and from the database of etcd
-//! - [`refusal`] defines why requests are refused
-//! - [`key_range`] defines the ranges of keys that requests name
+//! | module | subject | main types |
+//! |---|---|---|
+//! | [`apply`] | applies committed entries | [`apply::Applier`], [`apply::Command`], [`apply::Reply`], [`apply::SharedState`] |
+//! | [`mvcc`] | keys with their history | [`mvcc::MvccStore`], [`mvcc::View`], [`mvcc::WriteTxn`], [`mvcc::Flush`] |
+//! | [`lease`] | leases and their keys | [`lease::Lessor`] |
+//! | [`auth`] | users, roles, tokens and permissions | [`auth::AuthStore`], [`auth::AuthCommand`], [`auth::Author`] |
+//! | [`membership`] | members of the cluster | [`membership::Membership`], [`membership::MemberChange`] |
+//! | [`alarm`] | alarms of members | [`alarm::Alarms`] |
+//! | [`prefix_quota`] | limits for the keys below a prefix | [`prefix_quota::PrefixQuotas`] |
+//! | [`tree`] | keys as files and directories, for the v2 API | [`tree::Reader`], [`tree::TreeWrite`] |
+//! | [`etcd`] | conversion to and from etcd's database | [`etcd::export()`], [`etcd::import()`] |
+//! | [`refusal`] | why requests are refused | [`refusal::Refusal`] |
+//! | [`key_range`] | ranges of keys in requests | [`key_range::KeyRange`] |
 
 pub mod alarm;
 pub mod apply;

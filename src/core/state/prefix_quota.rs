@@ -1,7 +1,7 @@
-//! PrefixQuotas for prefixes: limits for the number of current keys, and the bytes of their names and values.
+//! Prefix quotas: limits for the number of keys below a prefix, and for their bytes with values.
 //!
-//! The usage is replicated with each quota and updated by each write, so all members refuse the same
-//! writes. The proposing member counts the existing keys, because that may take seconds.
+//! The usage is replicated with each prefix quota and updated by each write, so all members refuse
+//! the same writes. The proposing member counts the existing keys, because that may take seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +16,11 @@ use crate::{
 };
 use quorate_storage::backend::{BackendError, DurableRead, Result, Table};
 
-/// Each written key is compared with all quotas.
+/// The number of prefix quotas is limited, because each written key is compared with all of them.
 const QUOTAS_MAX: usize = 256;
 const PREFIX_BYTES_MAX: usize = 256;
 
-/// The command that sets a quota, or removes it if it has no limits.
+/// The command that sets a prefix quota, or removes it if it has no limits.
 #[derive(Clone, PartialEq, Message)]
 pub struct PrefixQuotaChange {
     #[prost(message, required, tag = "1")]
@@ -31,7 +31,7 @@ pub struct PrefixQuotaChange {
 }
 
 impl PrefixQuotaChange {
-    /// Counts the keys of a quota in `view`.
+    /// Counts the keys and bytes that a prefix quota covers in `view`.
     pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
         (quota.keys, quota.bytes) = (0, 0);
         let mut scan = view.scan(&KeyRange::From(quota.prefix.clone()))?;
@@ -62,7 +62,7 @@ impl PrefixQuotaChange {
 /// Keys that a command will write, with the sizes of their values. `None` deletes a key.
 pub type PlannedWrites = BTreeMap<Bytes, Option<usize>>;
 
-/// The quotas by their prefixes.
+/// All prefix quotas, by prefix.
 #[derive(Default)]
 pub struct PrefixQuotas(BTreeMap<Bytes, Quota>);
 
@@ -82,7 +82,8 @@ impl PrefixQuotas {
         self.0.values()
     }
 
-    /// Sets or removes a quota.
+    /// Sets or removes a prefix quota. Refused with [`Refusal::Compacted`] if the usage was counted
+    /// at a revision that is compacted now, or with a [`PrefixQuotaRefusal`].
     pub fn change(&mut self, mut change: PrefixQuotaChange, store: &MvccStore) -> Result<std::result::Result<(), Refusal>> {
         let state = store.backend().state();
         let prefix = Bytes::copy_from_slice(&change.quota.prefix);
@@ -114,7 +115,8 @@ impl PrefixQuotas {
         check_limits(quota).map_err(|_| PrefixQuotaRefusal::BelowUsage)
     }
 
-    /// Checks that writes fit into the quotas. `plan` is called only if there are quotas.
+    /// Checks that writes fit into the prefix quotas; `plan` is called only if there are any.
+    /// Refused with [`PrefixQuotaRefusal::TooManyKeys`] or [`PrefixQuotaRefusal::TooManyBytes`].
     pub fn check(&self, store: &MvccStore, plan: impl FnOnce() -> PlannedWrites) -> Result<std::result::Result<(), Refusal>> {
         if self.0.is_empty() {
             return Ok(Ok(()));

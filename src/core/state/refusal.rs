@@ -1,5 +1,5 @@
-//! Refusals: the deterministic verdict that a request can't be carried out. `api/status` maps them
-//! to gRPC codes and texts.
+//! Refusals: the deterministic verdict that a request can't be carried out.
+//! `core/api/grpc/error.rs` maps them to the gRPC codes and texts that clients get.
 
 use super::mvcc::RevisionRefusal;
 
@@ -22,7 +22,7 @@ pub enum Refusal {
     /// A leader of an earlier term proposed to expire a lease. Clients never get this.
     #[error("leader changed")]
     StaleTerm,
-    /// The NOSPACE alarm is raised, or the storage quota is exceeded.
+    /// The NOSPACE alarm is raised. The API raises it when the space quota is exceeded.
     #[error("database space exceeded")]
     NoSpace,
     /// The CORRUPT alarm is raised.
@@ -59,7 +59,7 @@ pub enum Refusal {
     Auth(#[from] AuthRefusal),
 }
 
-/// Why a write or a setting was refused because of the quota of a prefix.
+/// Why a write, or a change of a prefix quota, was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PrefixQuotaRefusal {
     #[error("too many keys for the quota")]
@@ -142,7 +142,7 @@ pub enum AuthRefusal {
     /// The user does not exist, or the password is wrong.
     #[error("authentication failed, invalid user ID or password")]
     AuthFailed,
-    /// This user has no password.
+    /// The user has no password, or the password hash in a request is not valid Base64.
     #[error("authentication failed, password was given for no password user")]
     NoPasswordUser,
 }

@@ -3,11 +3,11 @@
 //! ```text
 //! LOCK          locked by the process that uses the directory
 //! identity      ids and name of this member, as JSON; written once
-//! directories   random ids of the data directories of all members, as JSON: see `peer::Directories`
+//! directories   random ids of the data directories of all members, as JSON
 //! state/CURRENT name of the current state file; replaced atomically by renaming
 //! state/*.mdb   state files; those that are not named in CURRENT are removed on start
 //! log/          the Raft log, unless `--wal-dir` is set
-//! last-run      peers and quota of the last run, as JSON
+//! last-run      peers and space quota of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! unfinished    exists while a recovery or restore fills the directory; a server refuses it until there is an identity
 //! ```
@@ -54,7 +54,7 @@ pub enum DataDirError {
     Etcd { path: String },
     #[error("{path} is missing or empty, though this directory was used; restore it, or this member from another one")]
     StateLost { path: String },
-    /// The state contains entries that must have been in the log.
+    /// The log is empty although the state has applied entries, so the log was moved or lost.
     #[error(
         "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. \
          Set --wal-dir to its directory, put it back, or restore this member from another one"
@@ -163,7 +163,7 @@ impl DataDir {
     /// Creates the directory if needed, accessible only for its owner, and locks it.
     ///
     /// # Errors
-    /// When it cannot be created, or another process uses it.
+    /// [`DataDirError::Locked`] if another process uses it, [`DataDirError::Etcd`] if it is etcd's.
     pub fn open(root: &Path, log: Option<&Path>) -> Result<Self, DataDirError> {
         make_dir(root)?;
         if root.join("member").join("wal").is_dir() {
@@ -193,8 +193,8 @@ impl DataDir {
     /// Returns the identity of the member. `None` if the directory is new.
     ///
     /// # Errors
-    /// When the identity cannot be read or was written by a newer version, or when filling the
-    /// directory was interrupted.
+    /// [`DataDirError::Identity`] if it is damaged, [`DataDirError::Newer`] if a newer version
+    /// wrote it, and [`DataDirError::Unfinished`] if filling the directory was interrupted.
     pub fn identity(&self) -> Result<Option<StoredIdentity>, DataDirError> {
         if is_unfinished(&self.root) {
             return Err(DataDirError::Unfinished { path: self.root.display().to_string() });
@@ -203,9 +203,6 @@ impl DataDir {
     }
 
     /// Writes the identity. From then on the directory counts as used.
-    ///
-    /// # Errors
-    /// When it cannot be written.
     pub fn set_identity(&self, cluster_id: u64, member_id: u64, name: &str) -> Result<(), DataDirError> {
         let identity = StoredIdentity { layout: LAYOUT, cluster_id, member_id, name: name.to_owned() };
         let checksum = Some(identity.checksum());
@@ -213,12 +210,12 @@ impl DataDir {
         replace_file(&self.root, "identity", &bytes)
     }
 
-    /// Raises the layout of a used directory, so that earlier builds refuse it.
+    /// Records the current layout version in a used directory, so that earlier builds refuse it.
     pub fn upgrade_layout(&self, stored: &StoredIdentity) -> Result<(), DataDirError> {
         if stored.layout < LAYOUT { self.set_identity(stored.cluster_id, stored.member_id, &stored.name) } else { Ok(()) }
     }
 
-    /// The space of the disk of the state, or of the log if that has less.
+    /// Measures the disks of the state and of the log, and returns the one with less usable space.
     pub fn disk_space(&self) -> Option<DiskSpace> {
         [&self.state(), &self.log].into_iter().filter_map(|path| DiskSpace::of(path)).min_by_key(|disk| disk.usable(0))
     }
@@ -227,7 +224,7 @@ impl DataDir {
     /// attempt. Until an identity is written, no server uses the directory.
     ///
     /// # Errors
-    /// When the mark cannot be written, or when the directory contains other files.
+    /// [`DataDirError::NotEmpty`] if the directory or the log's directory contains other files.
     pub fn begin_filling(&self) -> Result<(), DataDirError> {
         let not_empty = |path: &Path| DataDirError::NotEmpty { path: path.display().to_string() };
         if !is_unfinished(&self.root) && !unchanged::is_vacant(&self.root)? {
@@ -250,10 +247,8 @@ impl DataDir {
         Ok(())
     }
 
-    /// Removes the mark of [`Self::begin_filling`]. Call it after the identity was written.
-    ///
-    /// # Errors
-    /// When the mark cannot be removed. This does no harm.
+    /// Removes the mark of [`Self::begin_filling`]. Call it after the identity was written. From
+    /// then on the mark is ignored, so a failure does no harm.
     pub fn end_filling(&self) -> Result<(), DataDirError> {
         let path = self.root.join(UNFINISHED);
         match fs::remove_file(&path) {
@@ -270,7 +265,7 @@ impl DataDir {
     /// Opens the state. Creates a new one if the directory was never used.
     ///
     /// # Errors
-    /// When it cannot be opened or is missing.
+    /// [`DataDirError::StateLost`] if its file is missing or empty, and those of [`Lmdb::open`].
     pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
         let current = self.state().join("CURRENT");
         let lost = |path: &Path| DataDirError::StateLost { path: path.display().to_string() };

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-/// The reserve is this part of a disk, up to [`RESERVE_BYTES_MAX`].
+/// The reserve is the size of the disk divided by this number, up to [`RESERVE_BYTES_MAX`].
 const RESERVE_PART: u64 = 6;
 const RESERVE_BYTES_MAX: u64 = 256 << 20;
 
-/// Bytes of a file system.
+/// The free and the total size of a file system, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskSpace {
     pub free: u64,
@@ -24,7 +24,7 @@ impl DiskSpace {
     /// file. The rest is a reserve for deletes, compactions and the raft log.
     pub fn usable(self, reusable: u64) -> u64 {
         let reserve = (self.total / RESERVE_PART).min(RESERVE_BYTES_MAX);
-        // The log cannot use pages of the state file.
+        // The log cannot use pages of the state file, so a quarter of the reserve must be free.
         if self.free < reserve / 4 { 0 } else { self.free.saturating_add(reusable).saturating_sub(reserve) }
     }
 }

@@ -1,5 +1,5 @@
-//! The write-ahead log of an etcd member: reads that of one that does not run. [`new_member`]
-//! writes the first files for a new one.
+//! Reads the write-ahead log of a stopped etcd member. [`new_member`] writes the first files for a
+//! new member.
 //!
 //! ```text
 //! file      <sequence>-<first index>.wal, both in 16 hexadecimal digits
@@ -9,7 +9,7 @@
 //!
 //! A length of 0 ends a file. The last file may end with a record that was never completed.
 //!
-//! Source: etcd 3.4 to 3.7.
+//! Source: etcd 3.7, `server/storage/wal/encoder.go`. Logs of etcd 3.4 and later can be read.
 
 pub mod new_member;
 
@@ -51,7 +51,7 @@ pub enum EtcdLogError {
 
 type Result<T> = std::result::Result<T, EtcdLogError>;
 
-/// The end of a log.
+/// The part of a log that follows a given index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdLog {
     /// The entries after the requested index, in order and without gaps.
@@ -62,7 +62,6 @@ pub struct EtcdLog {
     pub snapshot: u64,
 }
 
-/// A log entry.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct EtcdEntry {
     /// 0 for a request, otherwise a change of membership.
@@ -103,10 +102,8 @@ const HARD_STATE: u64 = 3;
 const CRC: u64 = 4;
 const SNAPSHOT: u64 = 5;
 
-/// Reads a whole log, and returns the entries after `applied`.
-///
-/// # Errors
-/// See [`EtcdLogError`].
+/// Reads the whole log in `dir`, and returns the entries after index `applied`. Fails if a file or
+/// an entry is missing or damaged, but ignores an unfinished last record.
 pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let files = files(dir)?;
     let mut reading = Reading { applied, crc: None, log: EtcdLog::default() };
@@ -147,8 +144,8 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(found.into_iter().map(|(_, path)| path).collect())
 }
 
-/// Checks that no records follow the end of a file's records at `end`. If two do, whose checksums fit
-/// together, the end is damage.
+/// Checks that the records of a file really end at `end`. If two consecutive records with matching
+/// checksums follow, the apparent end is damage.
 fn check_end(bytes: &Bytes, end: usize) -> std::result::Result<(), (usize, String)> {
     let record_at = |at: usize| {
         let length = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?) << 8 >> 8;
@@ -254,7 +251,8 @@ impl Reading {
     }
 }
 
-/// Whether a record was never written completely. Source: etcd 3.7, `isTornEntry`.
+/// Whether a record was never written completely. Source: etcd 3.7,
+/// `server/storage/wal/decoder.go`.
 fn is_unfinished(bytes: &[u8], begin: usize, end: Option<usize>) -> bool {
     let mut at = begin;
     let end = end.unwrap_or(bytes.len());

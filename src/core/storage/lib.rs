@@ -1,11 +1,12 @@
 //! Everything that a member keeps on disk.
 //!
-//! - [`backend`]: the applied state in LMDB, with recent changes in memory.
-//! - [`wal`]: the Raft log.
-//! - [`bbolt`]: etcd's file format, for snapshots and migration.
-//! - [`etcd_log`]: etcd's write-ahead log, for migration.
-//! - [`data_dir`]: the directory that holds the state, the Raft log and the member's identity.
-//! - [`revision`]: positions in the history, by which stored records are ordered.
+//! - [`backend`]: the applied state. A [`backend::Backend`] keeps recent changes in a
+//!   [`backend::Generation`] in memory, above the [`backend::Durable`] tables in [`backend::Lmdb`].
+//! - [`wal`]: the Raft log, [`wal::EngineLog`], and the thread that writes it, [`wal::LogWriter`].
+//! - [`data_dir`]: [`data_dir::DataDir`] holds the state, the Raft log and the member's identity.
+//! - [`bbolt`]: etcd's file format, for backups: [`bbolt::Database`] and [`bbolt::write()`].
+//! - [`etcd_log`]: etcd's write-ahead log, for migration: [`etcd_log::read_etcd_log`].
+//! - [`revision`]: a [`revision::Revision`] is a position in the history, and orders the records.
 //! - [`disk_space`] and [`writeback`]: free space, and large writes that do not delay other syncs.
 
 #![cfg_attr(test, expect(clippy::disallowed_methods, reason = "tests wait with deadlines"))]

@@ -16,7 +16,6 @@ pub(crate) const RECORD_KEY_BYTES: usize = 17;
 pub(crate) const TOMBSTONE_MARK: u8 = b't';
 
 impl Revision {
-    /// Creates a revision from its two parts.
     pub const fn new(main: i64, sub: u32) -> Self {
         Self { main, sub }
     }

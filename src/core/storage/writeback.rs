@@ -7,7 +7,7 @@ use std::{fs::File, num::NonZero};
 
 use rustix::fs::{Advice, fadvise};
 
-/// Bytes that are passed to the disk at a time, at least.
+/// The file is passed to the disk in multiples of this many bytes.
 const STEP_BYTES: u64 = 1 << 20;
 
 /// How much of a growing file was passed to the disk.

@@ -3,9 +3,8 @@
 //! A slice starts at the next revision of some watcher, and serves all watchers whose next revision
 //! lies in it. So a thousand clients that reconnect after a restart read history together.
 //!
-//! Every second slice starts at the watcher that is furthest behind, which takes along the others
-//! that it reaches. The slices between serve the other watchers in turn ([`ReadOrder`]), so that
-//! none waits for a long history.
+//! Every second slice starts at the watcher that is furthest behind. The slices between serve the
+//! other watchers in turn ([`ReadOrder`]), so that a watcher with a long history delays no other.
 //!
 //! A slice is sorted by key once, so that each watcher finds its changes without a search through
 //! all of them. Watchers with the same keys, format and next revision share the encoded events.
@@ -22,26 +21,26 @@ use super::{
     watcher::{EventFormat, State},
 };
 
-/// Bytes of records in one slice. A single larger revision is still read whole.
+/// A slice ends after about this many bytes of records. A larger revision is still read whole.
 const SLICE_BYTES: usize = 512 * 1024;
-/// Revisions in one response. Source: etcd 3.7.
+/// A slice, and so a response, has at most this many revisions. Source: etcd 3.7,
+/// `server/storage/mvcc/watcher_group.go`.
 const SLICE_REVISIONS: usize = 1000;
-/// Watchers served by one slice.
+/// A slice serves at most this many watchers. The others wait for a later slice.
 const SLICE_WATCHERS: usize = 4096;
-/// Events encoded in one slice. Once reached, no further share is encoded. A few milliseconds of
-/// work.
+/// After this many events, a few milliseconds of work, a slice encodes no further [`Share`].
 const SLICE_EVENTS: usize = 20_000;
-/// Bytes encoded in one slice. Once reached, no further share is encoded.
+/// After this many encoded bytes, a slice encodes no further [`Share`].
 const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
 
 /// Decides which watcher reads history next.
 #[derive(Debug, Default)]
 pub(super) struct ReadOrder {
-    /// The last slice was for the watcher that is furthest behind.
+    /// Whether the next slice is for the other watchers, not for the one that is furthest behind.
     is_for_others: bool,
-    /// The next revision of that watcher.
+    /// The revision after the last slice for the watcher that is furthest behind.
     furthest: i64,
-    /// The next revision of the watchers that the last other slice served.
+    /// The revision after the last slice for the other watchers.
     others: i64,
 }
 
@@ -81,7 +80,7 @@ impl WatchHub {
             self.end_compacted(compacted);
             return Ok(());
         }
-        // At least the hub's revision: whatever was passed to the hub had been readable before.
+        // This is not below the hub's revision, because the hub gets only readable revisions.
         let current = self.history.current_revision();
         let mut revisions = match self.history.read(from, current, SLICE_BYTES) {
             Ok(revisions) => revisions,
@@ -113,7 +112,8 @@ impl WatchHub {
                     if full_stream != Some(watcher.stream) {
                         return Ok(());
                     }
-                    // Otherwise each watcher of this stream would need a slice to find it full.
+                    // The stream's outlet is full, so the watcher is blocked without an attempt.
+                    // Otherwise each of its watchers would need a slice to find that out.
                     self.behind.remove(&(from, index));
                     self.block(index, from);
                     continue;
@@ -142,7 +142,7 @@ impl WatchHub {
         Ok(())
     }
 
-    /// Returns the watchers to serve, furthest behind first, with equal shares next to each other.
+    /// Returns the watchers to serve, furthest behind first. Those of one [`Share`] are adjacent.
     fn next_to_serve(&self, from: i64, covered: i64) -> Vec<usize> {
         let listed: Range<(i64, usize)> = (from, 0)..(covered + 1, 0);
         let mut next: Vec<usize> = self.behind.range(listed).take(SLICE_WATCHERS).map(|&(_, index)| index).collect();
@@ -191,7 +191,6 @@ struct Share {
     count: usize,
 }
 
-/// A slice of history.
 struct Slice<'a> {
     /// Every change with its revision, in order.
     changes: Vec<(i64, &'a Change)>,

@@ -12,7 +12,7 @@ pub(super) const EVENT_TAG: u8 = 11 << 3 | 2;
 /// share the bytes of events.
 #[derive(Clone, Debug)]
 pub struct Delivery {
-    /// -1 if a creation was refused, and for responses to progress requests.
+    /// The id of the watcher, or -1 for a refused creation and the response to a progress request.
     pub watch_id: i64,
     /// The revision in the header. 0 when a watcher ends because its history is compacted.
     pub revision: i64,
@@ -50,7 +50,9 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// The response's `cancel_reason`. Clients compare these texts. Source: etcd 3.7, literally.
+    /// Returns the response's `cancel_reason`. Clients compare these texts, so they must not
+    /// change. Source: etcd 3.7, `server/storage/mvcc/watcher.go` and
+    /// `api/v3rpc/rpctypes/error.go`.
     pub fn reason(&self) -> &str {
         match self {
             Self::NegativeStart => "etcdserver: mvcc: required revision has been compacted",
@@ -117,7 +119,7 @@ const FRAGMENT_FLAG_BYTES: usize = 2;
 /// Splits events into pieces, so that each response stays below `limit` bytes. `overhead` is the
 /// size of a response without events. An event that is larger than the limit is sent alone.
 ///
-/// Source: etcd 3.7, `fragment` of a watch.
+/// Source: etcd 3.7, `server/etcdserver/api/v3rpc/watch.go`.
 pub(crate) fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> {
     if overhead + events.encoded_len() < limit {
         return vec![events.clone()];

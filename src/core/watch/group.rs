@@ -11,7 +11,9 @@ use super::{
     ranges::{Keys, RangeIndex},
 };
 
-/// Matches of one revision above which only groups with [`FEW_MATCHES`] get it at once.
+/// Limits the work for one revision, counted in pairs of a change and a group that it matches.
+/// Beyond it, only groups that match at most [`FEW_MATCHES`] changes get the revision at once. The
+/// watchers of the other groups fall behind, and read it from history in slices.
 const MATCHES_MAX: usize = 500_000;
 const FEW_MATCHES: usize = 8;
 
@@ -21,7 +23,7 @@ pub(super) struct Group {
     pub keys: Keys,
     /// Its synced watchers, in any order.
     pub synced: Vec<usize>,
-    /// Indexes of the changes of the current revision that match. Empty between revisions.
+    /// The positions of the matching changes while a revision is delivered, otherwise empty.
     pub matched: Vec<u32>,
     /// Number of watchers in any state.
     members: usize,
@@ -75,8 +77,7 @@ impl Groups {
     /// Fills `matched` of every group that has synced watchers and one of the changed keys. Adds
     /// these groups to `touched`.
     ///
-    /// Many changes may match many overlapping ranges. Returns the groups that must read this revision
-    /// from history then, in slices.
+    /// Returns the groups that must read the revision from history; see [`MATCHES_MAX`].
     pub(crate) fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
         let mut matches = 0;
         let Self { groups, by_key, by_range } = self;
@@ -103,7 +104,8 @@ impl Groups {
         Vec::new()
     }
 
-    /// Begins [`Self::match_changes`] again, with little work for each group.
+    /// Replaces the result of [`Self::match_changes`] for a revision that exceeds [`MATCHES_MAX`].
+    /// It searches the sorted changes once per group, and stops above [`FEW_MATCHES`].
     fn match_few(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
         touched.clear();
         let mut by_key: Vec<(&Bytes, u32)> = revision.changes.iter().map(|change| &change.key).zip(0..).collect();

@@ -22,25 +22,26 @@ pub(crate) type StreamId = u64;
 /// Progress requests of one stream that may wait for the hub to reach a revision. More are dropped.
 const WAITING_PROGRESS_MAX: usize = 128;
 
-/// Watchers of closed streams that are removed in one step: a few milliseconds of work.
+/// One step removes at most this many watchers of closed streams, which takes a few milliseconds.
 const CLOSED_REMOVED_AT_ONCE: usize = 4096;
 
-/// Blocked watchers of a stream that continue in one step: about as many as its outlet takes
-/// responses.
+/// One step unblocks at most this many watchers of a stream: about the capacity of its outlet.
 const RESUMED_AT_ONCE: usize = 128;
 
-/// Fewer new elements than this part of a sorted set are inserted one by one. More are merged with it.
+/// Newly blocked watchers are inserted one by one if the stream's set is this many times as large.
+/// Otherwise it is faster to merge the two sets.
 const MERGED_PART: usize = 16;
 
-/// Bytes that a watcher counts for, in addition to its keys.
+/// The estimated memory of a watcher without its keys, in bytes.
 pub(crate) const WATCHER_BYTES: usize = 512;
 
-/// Limits of the number of watchers, in bytes that they count for.
+/// Limits for the estimated memory of watchers, in bytes, for one stream and for all streams. A
+/// watcher that would exceed them is refused with [`Rejection::TooMany`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WatchLimits {
     pub stream_bytes: usize,
     pub all_bytes: usize,
-    /// What each stream may have even if `all_bytes` is exceeded.
+    /// The limit for one stream while `all_bytes` is exceeded, so that new clients can still watch.
     pub guaranteed_bytes: usize,
 }
 
@@ -68,11 +69,11 @@ pub(crate) struct WatchHub {
     interest: Arc<Interest>,
     /// Synced watchers have everything up to this revision. Meaningless without watchers.
     pub(super) revision: i64,
-    /// Never iterated, since its order is random.
+    /// This map is never iterated, because its order is random.
     streams: HashMap<StreamId, Stream>,
     pub(super) watchers: Slab<Watcher>,
     bounds: WatchLimits,
-    /// Bytes that all watchers count for.
+    /// The estimated memory of all watchers.
     watcher_bytes: usize,
     pub(super) groups: Groups,
     /// Watchers of closed streams that are yet to be removed. Their outlets drop everything.
@@ -82,7 +83,7 @@ pub(crate) struct WatchHub {
     pub(super) read_order: ReadOrder,
     /// Number of watchers that wait for capacity.
     blocked: usize,
-    /// Streams whose blocked watchers continue, step by step, until the outlet is full again.
+    /// Streams whose outlets have capacity again, and that still have watchers to unblock.
     pub(super) resuming: BTreeSet<StreamId>,
     /// Streams with waiting progress requests.
     waiting_progress: BTreeSet<StreamId>,
@@ -96,7 +97,7 @@ pub(crate) struct WatchHub {
 struct Stream {
     outlet: Arc<dyn Outlet>,
     watchers: BTreeMap<i64, usize>,
-    /// Bytes that its watchers count for.
+    /// The estimated memory of this stream's watchers.
     watcher_bytes: usize,
     next_id: i64,
     /// Blocked watchers, ordered by the next revision that they need.
@@ -199,8 +200,7 @@ impl WatchHub {
             self.interest.set(true);
             self.revision = self.history.current_revision();
         }
-        // May be above the hub's revision. A watcher that starts now does not get the revisions
-        // between.
+        // This may be above the hub's revision. A watcher that starts now skips those between.
         let current = self.history.current_revision();
         let asking = self.streams.get_mut(&stream).expect("looked up above");
         let id = asking.choose_id(spec.watch_id);
@@ -278,8 +278,8 @@ impl WatchHub {
         ticking.progress_from = next.unwrap_or(i64::MIN);
     }
 
-    /// Reports that the stream's outlet has capacity. Some of its blocked watchers continue, those
-    /// that are furthest behind first, and the rest later, until the outlet is full again.
+    /// Reports that the stream's outlet has capacity. Unblocks up to [`RESUMED_AT_ONCE`] watchers,
+    /// furthest behind first. [`Self::catch_up`] unblocks the rest, until the outlet is full again.
     pub(crate) fn on_capacity(&mut self, stream: StreamId) {
         for _ in 0..RESUMED_AT_ONCE {
             let next = self.streams.get_mut(&stream).and_then(|stream| stream.blocked.pop_first());
@@ -293,7 +293,7 @@ impl WatchHub {
         self.resuming.insert(stream);
     }
 
-    /// Continues more blocked watchers of streams whose outlets still have capacity.
+    /// Unblocks more watchers of the streams whose outlets still have capacity.
     pub(super) fn resume(&mut self) {
         for stream in std::mem::take(&mut self.resuming) {
             self.on_capacity(stream);
@@ -320,8 +320,8 @@ impl WatchHub {
         Ok(())
     }
 
-    /// Reports that revisions were lost, or that a newer store replaced the old one. All synced
-    /// watchers read history.
+    /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced
+    /// watchers then read what they missed from history.
     pub(crate) fn fall_behind(&mut self) {
         if self.watchers.is_empty() {
             return;
@@ -384,7 +384,7 @@ impl WatchHub {
                 slot += 1;
                 continue;
             };
-            // After a refusal, the other watchers of the stream need not try.
+            // Once a stream's outlet was full, its other watchers are blocked without an attempt.
             let was_refused = self.refused.contains_key(&watcher.stream);
             if !was_refused && watcher.send_events(revision, wanted.clone()).is_ok() {
                 self.events_total += *count;

@@ -1,8 +1,8 @@
 //! Watches: every watcher gets each revision whole, in order, once and without gaps.
 //!
-//! [`WatchHub`] is a plain state machine without clock or thread; `server/watch_loop` drives it. It
-//! gets each new revision once, and reads from [`History`] what a watcher missed. A watcher is in
-//! one of these states:
+//! [`WatchHub`] is a plain state machine without clock or thread; `server/watch` drives it. It gets
+//! each new revision once, and reads from [`History`] what a watcher missed. A watcher is in one of
+//! these states:
 //!
 //! ```text
 //!   created, starts now or later ──► synced ──── outlet full ────► blocked
@@ -30,8 +30,7 @@
 //! consistent, so every revision above the one that the hub read is passed to it. If revisions are
 //! lost on the way ([`WatchHub::fall_behind`]), all watchers read them from history.
 //!
-//! Not done here: permissions (`api/watch` checks them before it creates a watcher) and the layout
-//! of responses (`api/watch_message`).
+//! `api/watch` checks permissions before it creates a watcher, and assembles the responses.
 
 mod catch_up;
 mod delivery;

@@ -9,7 +9,6 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 use slab::Slab;
 
-/// The end of a range.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum End {
     /// The first key after the range.

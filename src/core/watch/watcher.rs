@@ -43,7 +43,7 @@ impl EventFormat {
     /// Number of different formats.
     pub(crate) const COUNT: usize = 8;
 
-    /// In `[0, COUNT)`.
+    /// Returns a different number in `[0, COUNT)` for each format.
     pub(crate) fn index(self) -> usize {
         usize::from(self.prev_kv) | usize::from(self.filters.no_put) << 1 | usize::from(self.filters.no_delete) << 2
     }
@@ -72,11 +72,11 @@ pub(super) enum State {
 pub(super) struct Watcher {
     pub stream: StreamId,
     pub id: i64,
-    /// Its share of the hub's limits.
+    /// Its estimated memory, which counts towards the hub's limits.
     pub bytes: usize,
     pub group: GroupId,
     pub format: EventFormat,
-    /// As requested. No progress is reported below it.
+    /// The start revision of the request. No progress is reported below it.
     pub start_revision: i64,
     pub may_fragment: bool,
     pub progress_notify: bool,

@@ -14,15 +14,16 @@ use super::{super::Followers, Node};
 /// unknown. One entry may be larger.
 const PROBE_BYTES_MAX: usize = 64 * 1024;
 
-/// Appends to one follower that use up what may be read from the log in one turn.
+/// [`Node::send_more`] sends a follower at most this many appends. They are enough to use up the
+/// bytes that one turn may read from the log store (see `raft_storage.rs`).
 const APPENDS_PER_TURN: usize = 3;
 
 /// Probes that were sent to followers, and when they may be repeated.
 ///
 /// The `raft` crate sends one probe at a time, and repeats it with each heartbeat response. On a
-/// slow connection heartbeats overtake appends, and the connection would carry copies of a single
-/// append only. So a probe is repeated after an election timeout, and then after twice as long each
-/// time. A response or a lost connection ends the wait.
+/// slow connection heartbeats overtake appends, so copies of one probe would fill the connection.
+/// So a probe is repeated after an election timeout, and then after twice as long each time. A
+/// response or a lost connection ends the wait.
 #[derive(Default)]
 pub(super) struct Probes {
     /// The current time in ticks.
@@ -31,7 +32,7 @@ pub(super) struct Probes {
 }
 
 struct Probe {
-    /// Term of the message, and the index before its entries.
+    /// The term of the probe, and the index before its first entry.
     position: (u64, u64),
     repeat_at: u64,
     wait: u64,

@@ -1,4 +1,4 @@
-//! How much of the log is kept below the flushed state.
+//! Decides how much of the log is kept after its entries were flushed to the backend.
 
 use raft::StateRole;
 
@@ -6,14 +6,13 @@ use super::{AppliedState, LogPoint, Node};
 
 /// The log is kept for a follower until it has been silent for this many election timeouts.
 const LOG_KEPT_FOR_ELECTIONS: usize = 3;
-/// Bytes of log that are kept for a follower that is catching up. Without them a follower that has
-/// received a snapshot would need the next one at once.
+/// At most this many bytes of log are kept for a follower that is catching up. If none were kept, a
+/// follower that has received a snapshot would need the next one at once.
 const LOG_KEPT_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;
 
 impl Node {
-    /// Reports that `state` is durable in the backend, and truncates the log up to it. It keeps the
-    /// last `keep` entries, and what followers need that are catching up. A member without others
-    /// keeps none.
+    /// Reports that `state` is durable in the backend, and truncates the log up to it. The last
+    /// `keep` entries stay, and those that a lagging follower needs. A sole member keeps none.
     pub fn flushed(&mut self, state: AppliedState, keep: u64) {
         if self.install.is_some() {
             return;

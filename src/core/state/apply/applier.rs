@@ -45,8 +45,8 @@ pub enum Fault {
     Received { index: u64, error: String },
 }
 
-/// Keys of a revoked lease that are checked before they are deleted. Each check reads the disk, while
-/// all other writes wait.
+/// For at most this many keys of a revoked lease, apply asserts that they belong to it. Each check
+/// reads the disk while all other writes wait.
 const CHECKED_KEYS_MAX: usize = 10_000;
 
 /// A generation that was closed to be flushed, with the state at that moment.
@@ -66,10 +66,7 @@ pub struct Applier {
 }
 
 impl Applier {
-    /// Continues after the backend's applied index.
-    ///
-    /// # Errors
-    /// If the applied state can't be read from the backend.
+    /// Creates an applier that continues after the applied index in the backend.
     pub fn open(state: SharedState) -> Result<Self, BackendError> {
         let disk = state.store.backend().state().durable.read()?;
         let applied = read_applied(disk.as_ref())?;
@@ -81,15 +78,12 @@ impl Applier {
         &self.applied
     }
 
-    /// Whether clients need a user.
+    /// Whether authentication is enabled.
     pub fn has_authentication(&self) -> bool {
         self.state.auth.is_enabled()
     }
 
-    /// Continues with a received snapshot instead of the current state.
-    ///
-    /// # Errors
-    /// If it can't be read or is damaged. The member must stop then.
+    /// Replaces the state by a received snapshot. After an error the member must stop.
     pub fn install(&mut self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let applied = read_applied(durable.read()?.as_ref())?;
         assert!(applied.index > self.applied.index, "a received snapshot is newer than the applied state");
@@ -112,8 +106,8 @@ impl Applier {
         Some(ClosedGeneration { generation, state: backend.state(), applied, revision })
     }
 
-    /// Replaces the disk file by a copy with the same rows. `&mut self` requires the lock, without
-    /// which a received snapshot could be replaced instead.
+    /// Replaces the disk file by a defragmented copy. It takes `&mut self` so that no snapshot is
+    /// installed at the same time: the copy would overwrite it.
     pub fn exchange_disk(&mut self, copy: Arc<dyn Durable>) {
         self.state.store.backend().exchange(copy);
     }
@@ -126,8 +120,8 @@ impl Applier {
         generation.put_small(Table::Meta, meta::CURRENT_REVISION, &self.state.store.current_revision().to_le_bytes());
     }
 
-    /// Applies one entry. `reads` returns what may be read for the reply to the proposal with this
-    /// id. Nothing else depends on it.
+    /// Applies one entry. `reads` gets the id of the proposal, and returns how much may be read for
+    /// its reply. That affects only the reply, never the state.
     ///
     /// # Errors
     /// A [`Fault`], with which the member must stop.
@@ -167,7 +161,7 @@ impl Applier {
         Ok(applied)
     }
 
-    /// Ends a batch, and closes the disk transaction that was kept open for it.
+    /// Ends a batch, and closes the read transaction that was kept open for it.
     pub fn end_batch(&mut self) {
         self.disk.close();
     }
@@ -232,7 +226,7 @@ impl Applier {
             Command::MemberUpdate(request) => Ok(self.member_update(request.id, &request.peer_ur_ls)),
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
             Command::Migration(step) => {
-                // The gaps that it remembers may get keys.
+                // The step may add keys to ranges that the writer remembers as empty.
                 self.disk = WriterDisk::default();
                 Ok(match migration::run_step(&self.state, step)? {
                     Ok(effects) => Applied::done(Reply::Migration(Box::new(self.state.migration_state())), effects),
@@ -250,7 +244,7 @@ impl Applier {
 
     /// Checks a command against the raised alarms. CORRUPT refuses all changes of keys, leases and
     /// history. NOSPACE refuses commands that may need space. CORRUPT takes precedence. Source:
-    /// etcd 3.7.
+    /// etcd 3.7, `server/etcdserver/apply/uber_applier.go`.
     fn alarms_allow(&self, command: &Command) -> Result<(), Refusal> {
         let alarms = self.state.alarms.read();
         let changes = matches!(

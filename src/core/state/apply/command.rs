@@ -305,8 +305,8 @@ impl Proposal {
     /// Decodes the data of a log entry.
     ///
     /// # Errors
-    /// If the bytes are not a proposal, or contain an unknown operation. The entry must not be
-    /// skipped then, since other members may have applied it.
+    /// [`UnknownCommand`] if the bytes are not a proposal, or contain an unknown operation. The
+    /// entry must not be skipped then, since other members may have applied it.
     pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
         let damaged = |error: DecodeError| UnknownCommand(error.to_string());
         let (mut header, mut command) = (RequestHeader::default(), None);

@@ -39,9 +39,6 @@ impl<'a> Compares<'a> {
     }
 
     /// Whether all these compares hold. They belong to the request or to a nested transaction.
-    ///
-    /// # Errors
-    /// If the backend can't be read.
     pub(crate) fn hold(&mut self, compares: &[Compare]) -> Result<bool> {
         for compare in compares {
             if !self.holds(compare)? {
@@ -53,7 +50,8 @@ impl<'a> Compares<'a> {
 
     fn holds(&mut self, compare: &Compare) -> Result<bool> {
         let Ok(target) = CompareTarget::try_from(compare.target) else {
-            // An unknown target counts as equal, for all keys. Source: etcd 3.7.
+            // An unknown target counts as equal, for all keys. Source: etcd 3.7,
+            // `server/etcdserver/txn/txn.go`.
             return Ok(result_holds(compare, Ordering::Equal));
         };
         if self.swept.is_none() {
@@ -83,7 +81,7 @@ fn add_all<'a>(request: &'a TxnRequest, all: &mut Vec<&'a Compare>) {
 /// If there is no key, revisions, version and lease count as 0. A compare of values is false then,
 /// even if it tests for inequality.
 ///
-/// Source: etcd 3.7.
+/// Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
 fn holds_within(view: &View, compare: &Compare, target: CompareTarget, budget: &mut RangeBudget) -> Result<Option<bool>> {
     let wanted = wanted(compare, target);
     let holds_for = |found: &Found, bytes_left: &mut RangeBudget| {
@@ -116,7 +114,7 @@ fn holds_without_keys(compare: &Compare, target: CompareTarget) -> bool {
 }
 
 /// Whether the order of stored and wanted value satisfies a compare. An unknown operator is always
-/// satisfied. Source: etcd 3.7.
+/// satisfied. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
 fn result_holds(compare: &Compare, order: Ordering) -> bool {
     match CompareResult::try_from(compare.result) {
         Ok(CompareResult::Equal) => order.is_eq(),

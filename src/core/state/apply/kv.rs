@@ -42,10 +42,10 @@ pub fn range_options(request: &RangeRequest) -> RangeOptions {
     }
 }
 
-/// Checks whether a put is possible, based on the state before the transaction. The lease is
-/// checked first.
-///
-/// Source: etcd 3.7.
+/// Checks a put against the state before the transaction. It is refused with
+/// [`Refusal::LeaseNotFound`] for an unknown lease, and otherwise with [`Refusal::KeyNotFound`] if
+/// it keeps the value or lease of a key that does not exist. Source: etcd 3.7,
+/// `server/etcdserver/txn/put.go`.
 pub(crate) fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Result<std::result::Result<(), Refusal>> {
     if put.lease != 0 && lessor.get(put.lease).is_none() {
         return Ok(Err(Refusal::LeaseNotFound));
@@ -56,7 +56,7 @@ pub(crate) fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -
     Ok(Ok(()))
 }
 
-/// Returns the key of a put with its new size, unless it keeps its value.
+/// Returns the key and value size of a put, for prefix quotas. `None` if it keeps the old value.
 pub(crate) fn planned_write(put: &PutRequest) -> Option<(Bytes, Option<usize>)> {
     (!put.ignore_value).then(|| (put.key.clone(), Some(put.value.len())))
 }

@@ -1,8 +1,8 @@
 //! Live migration: fills this cluster with the data of another one, while that is in use.
 //!
-//! A command outside (`cmd/migrate/live`) reads the other cluster and proposes [`Step`]s. While there
-//! is a migration, this cluster serves reads and watches, but refuses changes by clients. The last
-//! step opens it for them.
+//! The migration command (`cmd/migrate/live`) reads the other cluster and proposes [`Step`]s. While
+//! there is a migration, this cluster serves reads and watches, but refuses changes by clients. The
+//! last step opens it for them.
 //!
 //! **Sessions.** Each run of the command begins a session, which ends the one before. So a run that
 //! was paused cannot open this cluster after another run has released the other one. The steps of a
@@ -34,7 +34,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Sessions whose freeze is remembered. An operator would have to fail this often in a row.
+/// The freezes of at most this many sessions are remembered. The oldest ones are forgotten first.
 const FREEZES_MAX: usize = 1000;
 /// Highest revision that is accepted. Counting on from it can never overflow.
 const REVISION_MAX: Revision = Revision::new(1 << 62, 1 << 30);
@@ -51,9 +51,6 @@ type Verdict<T> = std::result::Result<T, Refusal>;
 
 impl Migration {
     /// Loads the state from the disk.
-    ///
-    /// # Errors
-    /// If it can't be read or is damaged.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let Some(bytes) = disk.get(Table::Meta, meta::MIGRATION)? else { return Ok(Self::default()) };
         let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: meta::MIGRATION.to_vec() };
@@ -175,7 +172,7 @@ fn begin_session(shared: &SharedState, migration: &mut Migration, session: u64, 
         if state.received.is_some_and(|received| received != NOTHING) {
             return Err(MigrationRefusal::OtherSource);
         }
-        // The cluster before was a mistake. Its users may have come.
+        // The source changes before any key has arrived. Users of the earlier one are removed.
         shared.auth.receive(&Users::default(), &shared.store.backend().state().active);
         state.source = begin.source;
         state.received = Some(NOTHING);
@@ -186,7 +183,7 @@ fn begin_session(shared: &SharedState, migration: &mut Migration, session: u64, 
         let excess = state.freezes.len().saturating_sub(FREEZES_MAX);
         state.freezes.drain(..excess);
     }
-    // Leases of an earlier attempt may have run out here. They come again before this cluster opens.
+    // Leases of an earlier session may be outdated. They are sent again before this cluster opens.
     let mut lessor = shared.lessor.write();
     let ended = lessor.iter().map(|(id, _)| Effect::LeaseRevoked { id }).collect();
     lessor.clear(&shared.store.backend().state().active);

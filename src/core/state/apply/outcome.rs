@@ -28,40 +28,36 @@ pub struct Applied {
 
 /// The reply to a command.
 ///
-/// Each reply that clients see has the store's revision right after its command. A later look at
-/// the store would include writes that were applied after it.
+/// Each `revision` is that of the store right after the command. A revision that was read later
+/// could include writes that were applied after it.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Reply {
     Op(OpReply),
     /// The operation was applied, but its reply exceeds the size limit and lacks some of the data.
     OpTooLarge(OpReply),
-    /// `revision` is the store's current one.
     Compacted {
         revision: i64,
     },
-    /// `revision` is the store's current one.
     LeaseGranted {
         revision: i64,
         id: i64,
         ttl_secs: i64,
     },
-    /// `keys` were deleted with the lease; `revision` is the store's after that.
+    /// `keys` were deleted with the lease.
     LeaseRevoked {
         revision: i64,
         keys: Vec<Bytes>,
     },
-    /// `revision` is the store's current one. `auth_revision` is the revision of users and roles
-    /// after the change.
+    /// `auth_revision` is the revision of users and roles after the change.
     UsersChanged {
         revision: i64,
         auth_revision: u64,
     },
-    /// `revision` is the store's current one.
     Alarms {
         revision: i64,
         raised: Vec<(AlarmKind, u64)>,
     },
-    /// A token was issued; its text ends with this index. `revision` is the store's current one.
+    /// A token was issued. Its text ends with `index`.
     TokenIssued {
         revision: i64,
         index: u64,
@@ -127,7 +123,7 @@ pub enum Effect {
     },
     /// A live migration has made revisions readable, or history unreadable.
     HistoryReceived,
-    /// A live migration has enabled authentication. Watches were opened without permission.
+    /// A live migration has enabled authentication. Open watches had no check of permissions.
     AuthenticationReceived,
     /// History below `revision` is compacted and can be deleted. `previous` is the compact revision
     /// before.

@@ -2,7 +2,7 @@
 //!
 //! No write depends on them. So a member reads only if one of its own clients waits for the reply,
 //! and only up to a limit. Other members, and all members after a restart, apply the same entry
-//! without these reads. Source: etcd 3.7, except for the limit.
+//! without these reads. etcd does the same, without the limit (`server/etcdserver/txn/txn.go`).
 
 use bytes::Bytes;
 
@@ -40,10 +40,7 @@ impl Reads {
         self.bytes
     }
 
-    /// Runs a range. The result is empty if it may not be read.
-    ///
-    /// # Errors
-    /// If the backend can't be read.
+    /// Runs a range. The result is empty if no client waits or the limit is exceeded.
     pub fn range(&mut self, view: &View, options: &RangeOptions) -> Result<RangeResult> {
         let Some(budget) = &mut self.left else { return Ok(RangeResult::default()) };
         match run_range_within(view, options, budget)? {
@@ -58,10 +55,7 @@ impl Reads {
         }
     }
 
-    /// Returns the record of a version, or `None` if it may not be read.
-    ///
-    /// # Errors
-    /// If the backend can't be read.
+    /// Returns the record of a version. `None` if no client waits or the limit is exceeded.
     pub fn record(&mut self, view: &View, found: &Found) -> Result<Option<Bytes>> {
         let Some(budget) = &mut self.left else { return Ok(None) };
         let record = view.record(found)?;

@@ -1,4 +1,4 @@
-//! The replicated state: keys, leases, members, alarms, users and a running migration.
+//! The replicated state: keys, leases, members, alarms, prefix quotas, users and a live migration.
 
 use std::sync::Arc;
 
@@ -32,12 +32,9 @@ pub struct SharedState {
 }
 
 impl SharedState {
-    /// Checks whether the author is permitted to run a command. This covers changes of keys and
-    /// revoked leases. Everything else is checked when the request arrives, or is proposed by
-    /// members themselves. Source: etcd 3.7.
-    ///
-    /// # Errors
-    /// The refusal, if a permission is missing.
+    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or migrate.
+    /// Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`]. Source:
+    /// etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub(crate) fn check_command_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         if !self.auth.is_enabled() {
             return Ok(());
@@ -55,8 +52,8 @@ impl SharedState {
         Ok(())
     }
 
-    /// Returns the refusal that a command without a user would get now. `None` if an alarm may take
-    /// precedence, or the command is one of the members' own.
+    /// Returns the refusal that a command without a user would get, so that it need not be
+    /// proposed. `None` if it has a user or needs none, or if an alarm could cause another refusal.
     pub fn refusal_without_user(&self, author: &Author, command: &Command) -> Option<Refusal> {
         if !author.is_anonymous() || !self.auth.is_enabled() || self.alarms.read().iter().next().is_some() {
             return None;
@@ -68,15 +65,12 @@ impl SharedState {
         }
     }
 
-    /// Checks that writes fit into the quotas of prefixes.
+    /// Checks that the planned writes fit into the prefix quotas.
     pub(super) fn check_quotas(&self, plan: impl FnOnce() -> PlannedWrites) -> Result<Result<(), Refusal>, BackendError> {
         self.quotas.read().check(&self.store, plan)
     }
 
     /// Loads the state from the backend.
-    ///
-    /// # Errors
-    /// If it can't be read or is damaged.
     pub fn load(backend: Arc<Backend>) -> Result<Self, BackendError> {
         let disk = backend.state().durable.read()?;
         Ok(Self {
@@ -90,10 +84,7 @@ impl SharedState {
         })
     }
 
-    /// Replaces the state by that of a received snapshot.
-    ///
-    /// # Errors
-    /// If it can't be read or is damaged. The member must stop then.
+    /// Replaces the state by a received snapshot. After an error the member must stop.
     pub(super) fn replace(&self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let disk = durable.read()?;
         let lessor = Lessor::load(disk.as_ref())?;

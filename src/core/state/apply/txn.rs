@@ -28,7 +28,7 @@ pub struct CheckedTxn {
 }
 
 impl CheckedTxn {
-    /// Returns its puts, and its deletes of single keys.
+    /// Returns the puts and the deletes of single keys in the chosen branches, for prefix quotas.
     pub(crate) fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
         let mut writes = PlannedWrites::new();
         plan_writes(request, &mut self.path.iter(), &mut writes);
@@ -52,7 +52,9 @@ fn plan_writes(request: &TxnRequest, path: &mut std::slice::Iter<'_, bool>, writ
 /// Evaluates all compares against the state before the transaction, and checks every operation in
 /// the chosen branches. A failed check refuses the whole transaction before anything is written.
 ///
-/// Source: etcd 3.7.
+/// The refusals are [`Refusal::LeaseNotFound`] and [`Refusal::KeyNotFound`] for a put, and
+/// [`Refusal::FutureRevision`] and [`Refusal::Compacted`] for a range. Source: etcd 3.7,
+/// `server/etcdserver/txn/txn.go`.
 pub fn check_txn(
     txn: &WriteTxn<'_>,
     store: &MvccStore,
@@ -107,7 +109,7 @@ fn check(
 /// Checks the revision of a range. In a transaction a negative revision is not replaced by the
 /// current one. So it counts as compacted, unless the store was never compacted (-1).
 ///
-/// Source: etcd 3.7 (visible to clients).
+/// Source: etcd 3.7, `server/etcdserver/txn/range.go`.
 fn check_range(txn: &WriteTxn<'_>, store: &MvccStore, range: &RangeRequest) -> std::result::Result<(), Refusal> {
     if range.revision == 0 {
         Ok(())
@@ -149,7 +151,7 @@ fn run(
             Some(Request::RequestPut(put)) => OpReply::Put(kv::put(txn, lessor, put, reads)?),
             Some(Request::RequestDeleteRange(delete)) => OpReply::Delete(kv::delete_range(txn, lessor, delete, reads)?),
             Some(Request::RequestTxn(nested)) => OpReply::Txn(run(txn, lessor, nested, path, reads)?),
-            None => unreachable!("`api::validate` refuses operations without content"),
+            None => unreachable!("the API refuses operations without content"),
         });
     }
     Ok(TxnReply { revision: 0, succeeded, replies })

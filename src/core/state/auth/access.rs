@@ -51,10 +51,7 @@ enum Permissions<'a> {
 }
 
 impl AuthStore {
-    /// Checks that the request has a user.
-    ///
-    /// # Errors
-    /// [`AuthRefusal::UserEmpty`].
+    /// Checks that the request has a user. Refused with [`AuthRefusal::UserEmpty`] otherwise.
     pub fn check_authenticated(&self, author: &Author) -> Verdict {
         if self.is_enabled() && author.is_anonymous() { Err(AuthRefusal::UserEmpty) } else { Ok(()) }
     }
@@ -62,7 +59,8 @@ impl AuthStore {
     /// Checks that the user has the role root.
     ///
     /// # Errors
-    /// If there is no user, it is unknown, or it does not have the role root.
+    /// [`AuthRefusal::UserEmpty`] without a user, [`AuthRefusal::UserNotFound`] for an unknown one,
+    /// and [`AuthRefusal::PermissionDenied`] if it lacks the role.
     pub fn check_root(&self, author: &Author) -> Verdict {
         if !self.is_enabled() {
             return Ok(());
@@ -74,11 +72,9 @@ impl AuthStore {
         if user.has_role(ROOT) { Ok(()) } else { Err(AuthRefusal::PermissionDenied) }
     }
 
-    /// Checks whether the author may read this user: itself, or any user for root. A request
-    /// without a user may read the user with an empty name, which does not exist.
-    ///
-    /// # Errors
-    /// Like [`Self::check_root`]. Source: etcd 3.7.
+    /// Like [`Self::check_root`], but a user may also read itself. A request without a user may
+    /// read the user with an empty name, which does not exist. Source: etcd 3.7,
+    /// `server/etcdserver/apply/auth.go`.
     pub fn check_user_get(&self, author: &Author, name: &str) -> Verdict {
         match self.check_root(author) {
             Err(_) if author.user == name => Ok(()),
@@ -86,10 +82,7 @@ impl AuthStore {
         }
     }
 
-    /// Checks whether the author may read this role: its own roles, or any role for root.
-    ///
-    /// # Errors
-    /// Like [`Self::check_root`].
+    /// Like [`Self::check_root`], but a user may also read its own roles.
     pub fn check_role_get(&self, author: &Author, role: &str) -> Verdict {
         match self.check_root(author) {
             Err(_) if self.user(&author.user).is_some_and(|user| user.has_role(role)) => Ok(()),
@@ -101,64 +94,46 @@ impl AuthStore {
     /// byte means all keys from `key` on.
     ///
     /// # Errors
-    /// If there is no user, its revision is old, or a permission is missing.
+    /// [`AuthRefusal::UserEmpty`] without a user, [`AuthRefusal::OldRevision`] if users or roles
+    /// have changed since it was authenticated, and [`AuthRefusal::PermissionDenied`] if it is
+    /// unknown or lacks a permission. The checks of writes and leases below return the same.
     pub fn check_range(&self, author: &Author, key: &Bytes, range_end: &Bytes) -> Verdict {
         self.permissions(author)?.may(Access::Read, key, range_end)
     }
 
     /// Checks whether the author may put. This needs write access to the key and to all keys that
     /// are attached to the lease, and read access if the previous value is requested.
-    ///
-    /// # Errors
-    /// Like [`Self::check_range`].
     pub fn check_put(&self, author: &Author, put: &PutRequest, lessor: &Lessor) -> Verdict {
         self.permissions(author)?.may_put(put, lessor, &mut BTreeSet::new())
     }
 
-    /// Checks whether the author may delete this range, and read it if previous values are
-    /// requested.
-    ///
-    /// # Errors
-    /// Like [`Self::check_range`].
+    /// Checks whether the author may delete this range, and read it if `prev_kv` is set.
     pub fn check_delete(&self, author: &Author, delete: &DeleteRangeRequest) -> Verdict {
         self.permissions(author)?.may_delete(delete)
     }
 
-    /// Checks whether the author may run all operations in all branches of a transaction, at any
-    /// depth.
-    ///
-    /// # Errors
-    /// Like [`Self::check_range`].
+    /// Checks whether the author may run all operations in all branches, at any depth.
     pub fn check_txn(&self, author: &Author, txn: &TxnRequest, lessor: &Lessor) -> Verdict {
         match self.permissions(author) {
-            // A transaction without operations needs no permission. Source: etcd 3.7.
+            // A transaction without operations needs no permission. Source: etcd 3.7,
+            // `server/etcdserver/apply/auth.go`.
             Err(_) if asks_nothing(txn) => Ok(()),
             permissions => permissions?.may_txn(txn, lessor, &mut BTreeSet::new()),
         }
     }
 
     /// Checks whether the author may write all keys of a lease, which is needed to revoke or renew
-    /// it.
-    ///
-    /// # Errors
-    /// Like [`Self::check_range`]. The role root is checked first, and its revision may be old.
-    /// Source: etcd 3.7.
+    /// it. Source: etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub fn check_lease_write(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
         self.check_lease(Access::Write, author, lease, lessor)
     }
 
     /// Checks whether the author may read all keys of a lease, which is needed to list them.
-    ///
-    /// # Errors
-    /// Like [`Self::check_lease_write`].
     pub fn check_lease_read(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
         self.check_lease(Access::Read, author, lease, lessor)
     }
 
     /// Checks whether the author may read these keys, which are attached to a lease.
-    ///
-    /// # Errors
-    /// Like [`Self::check_lease_write`].
     pub fn check_attached_read(&self, author: &Author, keys: &[Bytes]) -> Verdict {
         if keys.is_empty() || self.check_root(author).is_ok() {
             return Ok(());
@@ -168,10 +143,7 @@ impl AuthStore {
     }
 
     /// Checks that users and roles have not changed since `revision`, so that earlier permission
-    /// checks are still valid.
-    ///
-    /// # Errors
-    /// [`AuthRefusal::OldRevision`].
+    /// checks are still valid. Refused with [`AuthRefusal::OldRevision`] otherwise.
     pub fn check_auth_revision(&self, revision: u64) -> Verdict {
         if revision == self.revision() { Ok(()) } else { Err(AuthRefusal::OldRevision) }
     }

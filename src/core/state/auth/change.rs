@@ -1,6 +1,6 @@
 //! Commands that change users, roles and tokens, and their effects.
 //!
-//! Source of the rules and of their order: etcd 3.7.
+//! Source of the rules and of their order: etcd 3.7, `server/auth/store.go`.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_proto::{
@@ -46,7 +46,7 @@ pub struct TokenIssue {
     /// have changed since.
     #[prost(uint64, tag = "5")]
     pub revision: u64,
-    /// Expired tokens to delete. Tags 3 and 4 were dates.
+    /// Expired tokens to delete. Earlier builds used the tags 3 and 4 for dates.
     #[prost(message, repeated, tag = "6")]
     pub expired: Vec<ExpiredToken>,
 }
@@ -72,10 +72,8 @@ pub struct TokenRenewal {
 type Verdict = Result<(), AuthRefusal>;
 
 impl AuthStore {
-    /// Applies a change, whose log entry has this index.
-    ///
-    /// # Errors
-    /// The refusal. Nothing has changed then.
+    /// Applies a change, whose log entry has this index. Only root may change users and roles
+    /// ([`Self::check_root`]). A refused command changes nothing.
     pub fn apply(&mut self, command: &AuthCommand, author: &Author, index: u64, out: &Generation) -> Verdict {
         match command {
             // Every user may log in, and members renew tokens themselves.
@@ -233,7 +231,7 @@ impl AuthStore {
         let mut role = self.role(&request.name).cloned().ok_or(AuthRefusal::RoleNotFound)?;
         // Only the first of several grants with this start key is compared. If another one has the
         // same range, it remains next to the new one, with its own permission, until the range is
-        // revoked. Source: etcd 3.7.
+        // revoked. Source: etcd 3.7, `server/auth/store.go`.
         let first = role.key_permission.partition_point(|held| held.key < granted.key);
         match role.key_permission.get_mut(first).filter(|held| is_same_range(held, granted)) {
             Some(held) => held.perm_type = granted.perm_type,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::key_range::KeyRange;
 
-/// Separate intervals, sorted by start.
+/// Disjoint intervals, sorted by start.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Intervals(Vec<Interval>);
 

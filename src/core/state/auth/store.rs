@@ -27,7 +27,6 @@ use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::me
 /// The revision of users and roles before any change.
 const FIRST_REVISION: u64 = 1;
 
-/// A user.
 #[derive(Debug)]
 pub struct User {
     name: String,
@@ -128,7 +127,6 @@ impl Default for AuthStore {
 }
 
 impl AuthStore {
-    /// Loads everything from the disk.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut store = Self { tokens: Tokens::load(disk)?, ..Self::default() };
         for row in disk.scan(Table::User, &[])? {
@@ -159,7 +157,6 @@ impl AuthStore {
         self.revision
     }
 
-    /// Returns a user by name.
     pub fn user(&self, name: &str) -> Option<&User> {
         let user = self.users.get(name)?;
         user.granted.get_or_init(|| self.granted_to(user));
@@ -299,9 +296,6 @@ impl SharedAuth {
     }
 
     /// Applies a change. See [`AuthStore::apply`].
-    ///
-    /// # Errors
-    /// The refusal. Nothing has changed then.
     pub fn apply(
         &self,
         command: &AuthCommand,

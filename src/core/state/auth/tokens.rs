@@ -12,8 +12,8 @@
 //! renewed meanwhile.
 //!
 //! **Limits.** At [`TOKENS_OF_USER_MAX`] a new token replaces the user's token that was renewed
-//! longest ago. At [`TOKENS_MAX`] it replaces that one of all users. The client of a replaced token
-//! logs in again.
+//! longest ago. At [`TOKENS_MAX`] it replaces the token of any user that was renewed longest ago.
+//! The client of a replaced token logs in again.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -28,14 +28,14 @@ pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;
 const TOKENS_MAX: usize = 100_000;
 /// Limit of expired tokens that one login deletes.
 const EXPIRED_TOKENS_PER_LOGIN: usize = 256;
-/// Above the index of any log. Builds before the first release stored a date in milliseconds
-/// instead of an index.
+/// A stored renewal above this value is not a log index but a date in milliseconds, which builds
+/// before the first release wrote. Such a token counts as never renewed.
 const INDEX_MAX: u64 = 1 << 40;
 
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
 
-/// The data of a token.
+/// What a member stores about a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     pub user: String,
@@ -45,7 +45,6 @@ pub struct Token {
     pub renewed: u64,
 }
 
-/// All tokens.
 #[derive(Debug, Default)]
 pub struct Tokens {
     by_digest: HashMap<TokenDigest, Token>,
@@ -55,7 +54,6 @@ pub struct Tokens {
 }
 
 impl Tokens {
-    /// Loads the tokens from the disk.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut tokens = Self::default();
         for row in disk.scan(Table::Token, &[])? {
@@ -72,7 +70,6 @@ impl Tokens {
         Ok(tokens)
     }
 
-    /// Returns the data of a token.
     pub fn get(&self, digest: &TokenDigest) -> Option<&Token> {
         self.by_digest.get(digest)
     }

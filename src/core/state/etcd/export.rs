@@ -1,4 +1,4 @@
-//! Writes the buckets from our tables.
+//! Writes our tables as the buckets of etcd's database.
 //!
 //! Records have the same bytes in both, so they are copied. `clusterVersion` and `storageVersion`
 //! are left out: etcd adds its own, and earlier versions refuse later ones.
@@ -37,9 +37,6 @@ type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Adds all buckets to a file. Memory holds users, roles, members and alarms, but neither keys nor
 /// leases.
-///
-/// # Errors
-/// If the state cannot be read or the file cannot be written.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     let membership = Membership::load(disk)?;
     write_rows(file, ALARM, &alarms(disk)?)?;
@@ -69,9 +66,6 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
 }
 
 /// Copies all buckets of another file.
-///
-/// # Errors
-/// If either file fails.
 pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> {
     for bucket in from.buckets()? {
         file.bucket(&bucket)?;
@@ -83,8 +77,8 @@ pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> 
     Ok(())
 }
 
-/// Passes on the rows of a file for a new cluster. Replaces the members and the position in the log,
-/// and leaves out versions. etcd adds those when it first starts.
+/// Filters the rows that are written to the database of a new etcd cluster. It replaces the members
+/// and the position in the log, and leaves out the versions, which etcd adds at its first start.
 pub struct ForNewCluster<'a> {
     file: &'a mut dyn Buckets,
     members: &'a [Member],
@@ -107,7 +101,7 @@ impl<'a> ForNewCluster<'a> {
 impl Buckets for ForNewCluster<'_> {
     fn bucket(&mut self, name: &[u8]) -> io::Result<()> {
         if *self.bucket < *MEMBERS && name > MEMBERS {
-            // The file has no such bucket.
+            // The source has no bucket `members`, so it is added here, in the order of names.
             self.bucket(MEMBERS)?;
         }
         self.end_bucket()?;
@@ -153,7 +147,7 @@ fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
         let alarm = match kind {
             AlarmKind::NoSpace => AlarmType::Nospace,
             AlarmKind::Corrupt => AlarmType::Corrupt,
-            // These concern the copy of another member, not this data.
+            // These alarms concern the files of one member, and not the exported data.
             AlarmKind::Damaged | AlarmKind::RepairRequested => return None,
         };
         Some((AlarmMember { member_id, alarm: alarm.into() }.encode_to_vec(), Vec::new()))
@@ -204,7 +198,7 @@ fn meta(disk: &dyn DurableRead) -> Result<Rows> {
     let mut rows = position(&read_applied(disk)?);
     let compact = StoredRevisions::read(disk)?.compact;
     if compact >= 0 {
-        // Also if the sweep is not finished: the next compaction of etcd deletes what is left.
+        // It counts as finished even if the sweep is not. etcd's next compaction deletes the rest.
         for key in [SCHEDULED_COMPACTION, FINISHED_COMPACTION] {
             rows.insert(key.to_vec(), Revision::new(compact, 0).record_key(false).as_ref().to_vec());
         }

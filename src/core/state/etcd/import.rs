@@ -1,4 +1,4 @@
-//! Fills our tables from the buckets.
+//! Fills our tables from the buckets of etcd's database.
 //!
 //! Members and the position in the log belong to the old cluster and are left out.
 
@@ -45,7 +45,8 @@ type Row = (Table, Vec<u8>, Vec<u8>);
 /// bytes of records so far.
 ///
 /// # Errors
-/// If the file is damaged or not etcd's, or a store fails. The store is incomplete then.
+/// [`EtcdFileError::NoBucket`] if the file is not etcd's, [`EtcdFileError::Damaged`] for an invalid
+/// row, and the errors of the file and the store. The store is incomplete then.
 pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<i64> {
     let compact = compact_revision(file)?;
     let mut keys = KeyImport::default();
@@ -56,7 +57,7 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
     store.commit(&mut |batch| {
         rows.iter().try_for_each(|(table, key, value)| batch.put(*table, key, value))?;
         batch.put(Table::Meta, meta::CURRENT_REVISION, &revision.to_le_bytes())?;
-        // The first sweep checks all history below it.
+        // No swept revision is stored, so the first sweep covers all history below this one.
         if compact >= 0 { batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes()) } else { Ok(()) }
     })?;
     Ok(revision)
@@ -87,7 +88,6 @@ pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, 
     Ok((revision, tombstone, kv))
 }
 
-/// The import of keys.
 #[derive(Default)]
 struct KeyImport {
     last: Revision,
@@ -234,9 +234,6 @@ fn auth_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
 }
 
 /// Returns the users and roles of a file.
-///
-/// # Errors
-/// If the file is damaged.
 pub fn users(file: &Database<impl ReadAt>) -> Result<Users> {
     let mut found = Users { revision: 1, ..Users::default() };
     for (table, key, value) in auth_rows(file)? {

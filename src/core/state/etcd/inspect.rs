@@ -1,4 +1,7 @@
 //! Summarizes and hashes a database file, without a server.
+//!
+//! The functions fail with [`EtcdFileError::NoBucket`] if the file is not etcd's, and with
+//! [`EtcdFileError::Damaged`] or [`EtcdFileError::File`] if it is damaged.
 
 use std::collections::{HashMap, HashSet};
 
@@ -17,7 +20,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Summary of a file. Source: etcd 3.7, `etcdutl snapshot status`.
+/// The summary that `snapshot status` prints. Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileStatus {
     /// CRC-32C over the names of all buckets, their keys and values.
@@ -30,10 +33,7 @@ pub struct FileStatus {
     pub version: String,
 }
 
-/// Reads the whole file. Memory holds the names of all keys.
-///
-/// # Errors
-/// If the file is damaged or not etcd's.
+/// Reads the whole file and summarizes it. Memory holds the names of all keys.
 pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
     compact_revision(file)?;
     let mut status = FileStatus { bytes: file.bytes(), ..FileStatus::default() };
@@ -69,9 +69,6 @@ pub struct FilePosition {
 }
 
 /// Returns the position of a database.
-///
-/// # Errors
-/// If the file is damaged or not etcd's.
 pub fn position_of_file(file: &Database<impl ReadAt>) -> Result<FilePosition> {
     let mut position = FilePosition::default();
     let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
@@ -86,10 +83,8 @@ pub fn position_of_file(file: &Database<impl ReadAt>) -> Result<FilePosition> {
     Ok(position)
 }
 
-/// Checks that the file is not of a newer etcd, whose buckets may have another meaning.
-///
-/// # Errors
-/// [`EtcdFileError::Newer`], or the file is damaged or not etcd's.
+/// Fails with [`EtcdFileError::Newer`] if the file is from a newer etcd, whose buckets may have
+/// another meaning.
 pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
     let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
     while let Some((key, value)) = rows.next()? {
@@ -101,7 +96,7 @@ pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
     Ok(())
 }
 
-/// HashKV of a file.
+/// The result of `HashKV` for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileHash {
     pub hash: u32,
@@ -114,7 +109,7 @@ pub struct FileHash {
 /// Memory holds the names of all keys.
 ///
 /// # Errors
-/// If the file is damaged or not etcd's, or the revision cannot be read.
+/// [`EtcdFileError::FutureRevision`] or [`EtcdFileError::Compacted`] if it lacks the revision.
 pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<FileHash> {
     let compact_revision = compact_revision(file)?;
     let current = last_revision(file)?.max(compact_revision).max(1);
@@ -145,10 +140,7 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
     Ok(FileHash { hash, revision, compact_revision })
 }
 
-/// Calls `each` with the revision, key and value of all records, in order, until it returns `false`.
-///
-/// # Errors
-/// If the file is damaged.
+/// Calls `each` with the revision, key and value of all records in order, until it returns `false`.
 pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(Revision, &[u8], &[u8]) -> bool) -> Result<()> {
     let mut rows = records(file)?;
     while let Some((key, value)) = rows.next()? {
@@ -159,10 +151,7 @@ pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(Revisi
     Ok(())
 }
 
-/// Returns the time to live of all leases, in seconds.
-///
-/// # Errors
-/// If the file is damaged.
+/// Returns the granted time to live of each lease, in seconds, by lease id.
 pub fn leases(file: &Database<impl ReadAt>) -> Result<HashMap<i64, i64>> {
     let mut leases = HashMap::new();
     if let Some(mut rows) = file.bucket(LEASE)? {
@@ -174,10 +163,7 @@ pub fn leases(file: &Database<impl ReadAt>) -> Result<HashMap<i64, i64>> {
     Ok(leases)
 }
 
-/// Returns the keys that have a lease.
-///
-/// # Errors
-/// If the file is damaged.
+/// Returns the keys that have a lease, each with the id of the lease.
 pub fn attached_keys(file: &Database<impl ReadAt>) -> Result<HashMap<Bytes, i64>> {
     let (mut rows, mut attached) = (records(file)?, HashMap::new());
     while let Some((key, value)) = rows.next()? {
@@ -185,7 +171,7 @@ pub fn attached_keys(file: &Database<impl ReadAt>) -> Result<HashMap<Bytes, i64>
         if kv.lease == 0 {
             attached.remove(&kv.key);
         } else {
-            // A copy, because the key is a part of the record.
+            // The key is copied, because a slice would keep the whole record in memory.
             attached.insert(Bytes::copy_from_slice(&kv.key), kv.lease);
         }
     }

@@ -17,11 +17,11 @@
 //!
 //! Integers are big-endian.
 //!
-//! - [`export`] writes the buckets from our tables, or copies those of another file
-//! - [`import`] fills our tables from the buckets
+//! - [`export()`] writes the buckets from our tables
+//! - [`import()`] fills our tables from the buckets
 //! - [`inspect`] summarizes and hashes a file
 //!
-//! Source: etcd 3.4 to 3.7.
+//! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
 
 mod export;
 mod import;

@@ -1,4 +1,4 @@
-//! Snapshots of a real etcd 3.7.1, and what it answered when they were taken.
+//! Backups of a real etcd 3.7.1, and what it answered when they were taken.
 
 use std::{io::Read, sync::Arc};
 
@@ -47,7 +47,7 @@ fn exported(store: &dyn Durable) -> Vec<u8> {
 }
 
 #[test]
-fn snapshots_of_etcd_hash_as_etcd_said() {
+fn backups_of_etcd_hash_as_etcd_said() {
     for (file, answers) in [(PLAIN, answers(PLAIN_ANSWERS)), (USERS, answers(USERS_ANSWERS))] {
         let file = unpacked(file);
         let file = Database::open(file.as_slice()).unwrap();

@@ -83,9 +83,15 @@ impl Membership {
     /// Checks whether a change is allowed at its position in the log.
     ///
     /// # Errors
-    /// The reason for a refusal, which is the same on every member. Source: etcd 3.7. etcd checks
-    /// the quorum (`strict`) only before it proposes a change. Here it is checked again, since two
-    /// changes may be safe separately but not together.
+    /// - [`Refusal::MemberNotFound`]: the id was removed, or is unknown in a promotion or removal.
+    /// - [`Refusal::MemberExists`], [`Refusal::PeerUrlExists`] or [`Refusal::TooManyLearners`]: the
+    ///   member cannot be added.
+    /// - [`Refusal::MemberNotLearner`]: a voter is promoted.
+    /// - [`Refusal::NotEnoughStarted`]: no voter would be left, or a `strict` change is unsafe.
+    ///
+    /// Source: etcd 3.7, `server/etcdserver/api/membership/cluster.go`. etcd checks the quorum only
+    /// before it proposes a change. Here it is checked again, since two changes may be safe
+    /// separately but not together.
     pub fn check(&self, change: &MemberChange) -> Result<(), Refusal> {
         let id = change.id;
         if change.operation() == Operation::Bootstrap {

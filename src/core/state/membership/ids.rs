@@ -5,7 +5,7 @@ use sha1::{Digest, Sha1};
 /// Returns the id of an initial member: the first eight bytes of SHA-1 over its sorted peer URLs
 /// and the cluster token.
 ///
-/// Source: etcd 3.7.
+/// Source: etcd 3.7, `server/etcdserver/api/membership/member.go`.
 pub fn member_id(peer_urls: &[String], token: &str) -> u64 {
     first_eight(over_urls(peer_urls).chain_update(token))
 }
@@ -14,7 +14,7 @@ pub fn member_id(peer_urls: &[String], token: &str) -> u64 {
 /// with the time of the request instead of the token. The same URLs give another id each second, so
 /// the id of a removed member is not used again.
 ///
-/// Source: etcd 3.7.
+/// Source: etcd 3.7, `server/etcdserver/api/membership/member.go`.
 pub fn added_member_id(peer_urls: &[String], unix_secs: u64) -> u64 {
     first_eight(over_urls(peer_urls).chain_update(unix_secs.to_string()))
 }
@@ -22,7 +22,7 @@ pub fn added_member_id(peer_urls: &[String], unix_secs: u64) -> u64 {
 /// Returns the cluster id: the first eight bytes of SHA-1 over the initial member ids in ascending
 /// order.
 ///
-/// Source: etcd 3.7.
+/// Source: etcd 3.7, `server/etcdserver/api/membership/cluster.go`.
 pub fn cluster_id(mut member_ids: Vec<u64>) -> u64 {
     member_ids.sort_unstable();
     let mut hash = Sha1::new();

@@ -1,7 +1,7 @@
 //! The members of the cluster, as replicated state.
 //!
 //! - [`Membership`] stores the members, removed ids and the cluster version
-//! - [`change`] decides whether a membership change is allowed; [`quorum`] protects the quorum
+//! - [`change`] decides whether a membership change is allowed; [`mod@quorum`] protects the quorum
 //! - [`ids`] derives the ids of members and clusters
 //! - [`urls`] parses the URLs of members
 //! - [`version`] finds the version that all members support
@@ -25,7 +25,7 @@ pub use version::{CLUSTER_VERSION, UNDECIDED_CLUSTER_VERSION, compare_versions, 
 
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
-/// A member.
+/// A member of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     pub id: u64,

@@ -4,7 +4,7 @@
 //! of members, so it is the same on every member. Whether members are currently connected is
 //! checked before, by the member that gets the request.
 //!
-//! Source: etcd 3.7, `--strict-reconfig-check`.
+//! Source: etcd 3.7, `server/etcdserver/api/membership/cluster.go` (`--strict-reconfig-check`).
 
 use super::{Member, Membership};
 

@@ -4,8 +4,8 @@
 //! Servers check the URLs of new members here, and commands check their flags. The errors have
 //! etcd's words where etcd has the same error.
 //!
-//! Source: etcd 3.7, `types.NewURLs`. In addition a host must not be empty, a port must be valid,
-//! and a socket needs a path: a member with any other URL would be unreachable.
+//! Source: etcd 3.7, `client/pkg/types/urls.go`. In addition a host must not be empty, a port must
+//! be valid, and a socket needs a path: a member with any other URL would be unreachable.
 
 use std::path::PathBuf;
 
@@ -27,14 +27,12 @@ pub enum UrlError {
     NoSocketPath(String),
 }
 
-/// A parsed URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParsedUrl {
     pub tls: bool,
     pub address: UrlAddress,
 }
 
-/// The address of a URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UrlAddress {
     /// An IPv6 host has no brackets here.
@@ -45,10 +43,7 @@ pub enum UrlAddress {
     Unix(PathBuf),
 }
 
-/// Parses a URL. The case of the scheme does not matter.
-///
-/// # Errors
-/// See [`UrlError`].
+/// Parses a URL such as `https://host:2380` or `unix://path`. The scheme may have any case.
 pub fn parse_url(text: &str) -> Result<ParsedUrl, UrlError> {
     let (scheme, rest) = text.split_once("://").ok_or_else(|| UrlError::Scheme(text.to_owned()))?;
     let scheme = scheme.to_ascii_lowercase();

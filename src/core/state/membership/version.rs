@@ -4,13 +4,13 @@ use std::cmp::Ordering;
 
 /// Cluster version and storage version that this server reports.
 pub const CLUSTER_VERSION: &str = "3.7.0";
-/// The cluster version until the versions of all members are known. Source: etcd 3.7.
+/// The cluster version until the versions of all members are known.
 pub const UNDECIDED_CLUSTER_VERSION: &str = "3.0.0";
 
 /// Returns the next cluster version for the leader to propose, or `None` if `decided` need not
 /// change. `members` are the versions of all members, `None` for an unknown one.
 ///
-/// The cluster version never decreases. Source: etcd 3.7.
+/// The cluster version never decreases. Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
 pub fn next_cluster_version<'a>(decided: Option<&str>, members: impl IntoIterator<Item = Option<&'a str>>) -> Option<String> {
     let known: Option<Vec<_>> = members.into_iter().map(|version| version.and_then(major_minor)).collect();
     let lowest = known.and_then(|versions| versions.into_iter().min());

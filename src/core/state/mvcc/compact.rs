@@ -29,7 +29,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Bytes of keys at which a plan takes no further revision. They are kept in memory.
+/// A plan takes no further revision once its keys, which it holds in memory, have this many bytes.
 const KEY_BYTES_PER_PLAN: usize = 32 * 1024 * 1024;
 
 /// The part of history to sweep: main revisions `[from, to]`, where history below `compact` is
@@ -92,9 +92,6 @@ impl SweepPlan {
 
 /// Plans a sweep of about the first `records_max` records of a span. It covers whole main
 /// revisions, so that the next plan can begin with one.
-///
-/// # Errors
-/// If the disk can't be read or is damaged.
 pub fn plan_sweep(disk: &dyn DurableRead, long: &LongIndex, span: SweepSpan, records_max: usize) -> Result<SweepPlan> {
     let SweepSpan { from, to, compact } = span;
     assert!(to <= compact, "only unreadable history is swept");
@@ -102,7 +99,7 @@ pub fn plan_sweep(disk: &dyn DurableRead, long: &LongIndex, span: SweepSpan, rec
     let mut keys: BTreeSet<Box<[u8]>> = BTreeSet::new();
     let mut found = Superseded::default();
     let (mut records, mut key_bytes, mut main) = (0, 0, from);
-    // No record has a negative revision. The key of one would sort after all others.
+    // The start is at least 0, because the key of a negative revision sorts after all records.
     for row in disk.scan(Table::Record, Revision::new(from.max(0), 0).record_key(false).as_ref())? {
         let (at, record) = row?;
         let damaged = || damaged(Table::Record, at);

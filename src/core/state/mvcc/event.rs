@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 
-/// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
     Put,

@@ -32,19 +32,16 @@ impl Flush {
     }
 
     /// Writes everything in one synced commit.
-    ///
-    /// # Errors
-    /// If the disk fails. Nothing was written then.
     pub fn commit(&self) -> Result<()> {
         self.durable().commit(&mut |batch| self.write(batch))
     }
 
-    /// The store that it is written to.
+    /// The disk that the generation is written to.
     pub fn durable(&self) -> &Arc<dyn Durable> {
         &self.state.durable
     }
 
-    /// Writes everything to a batch of [`Self::durable`], instead of [`Self::commit`].
+    /// Like [`Self::commit`], but adds the rows to a batch that the caller commits.
     pub fn write(&self, batch: &mut dyn Batch) -> Result<()> {
         write_generation(batch, &self.generation)?;
         self.sweep.as_ref().map_or(Ok(()), |sweep| write_sweep(batch, sweep))
@@ -103,7 +100,7 @@ fn write_sweep(batch: &mut dyn Batch, sweep: &SweepSlice) -> Result<()> {
         match row {
             SweptRow::Record { revision, tombstone } => delete_record(batch, *revision, *tombstone)?,
             SweptRow::Index(key) => batch.delete(Table::Index, key)?,
-            // Both rows in one commit: at startup the key is read from the record.
+            // Both rows are deleted in one commit, because a start reads the key from the record.
             SweptRow::Long { revision, tombstone, .. } => {
                 batch.delete(Table::Long, &table::revision_key(*revision))?;
                 delete_record(batch, *revision, *tombstone)?;

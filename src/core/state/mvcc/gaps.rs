@@ -13,7 +13,7 @@ const GAPS_MAX: usize = 1_000;
 /// Limit of the bytes of their bounds.
 const BYTES_MAX: usize = 1024 * 1024;
 
-/// Separate ranges without keys, by start. The end is `None` if a range is open.
+/// Disjoint ranges without keys, by start. The end is `None` if a range has no upper bound.
 #[derive(Debug, Default)]
 pub(crate) struct Gaps {
     ranges: BTreeMap<Bytes, Option<Bytes>>,
@@ -57,7 +57,7 @@ impl Gaps {
         }
     }
 
-    /// Returns the end of the gap that contains `key`. It is empty if the gap is open.
+    /// Returns the end of the gap that contains `key`, or empty bytes if it has no upper bound.
     pub(crate) fn end_of_gap(&self, key: &Bytes) -> Option<Bytes> {
         let (start, end) = self.ranges.range::<Bytes, _>(..=key).next_back()?;
         self.covers(start, key).then(|| end.clone().unwrap_or_default())

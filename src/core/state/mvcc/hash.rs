@@ -38,15 +38,16 @@ pub struct KvHash {
 /// Hashes the history that is readable at `revision`. 0 means the current revision. Below 0 there
 /// is no history, and the hash is that of no records.
 ///
-/// Source: etcd 3.7, `HashKV`.
+/// Refused if the revision is compacted or does not exist yet. Source: etcd 3.7,
+/// `server/storage/mvcc/hash.go`.
 pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<KvHash, RevisionRefusal>> {
     if revision < 0 {
         let (compact_revision, current_revision) = (store.compact_revision(), store.current_revision());
         return Ok(Ok(KvHash { hash: crc32c::crc32c(BUCKET), compact_revision, revision, current_revision }));
     }
     let hashed = store.read_at(revision, |view| {
-        // The disk is opened first. Then its snapshot lacks only records that the compact revision,
-        // which is read next, makes unreadable.
+        // The read transaction is opened first. Then it lacks only records that are unreadable at
+        // the compact revision, which is read next.
         view.disk()?;
         let compact_revision = store.compact_revision();
         let hash = hash_view(view, compact_revision)?;
@@ -60,8 +61,8 @@ pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<K
 /// The hash is CRC-32C over the bucket name, then key and value of each record in the order of
 /// revisions. At or below the compact revision a record counts only if it is the newest of its key
 /// at the hashed revision. So the progress of the sweep does not matter. If no key exists at that
-/// revision, the records count that the sweep would leave. A tombstone exactly at the compact
-/// revision does not count.
+/// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
+/// the compact revision does not count.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
     let nothing_alive = view.scan(&KeyRange::From(Bytes::new()))?.next_key(view.upper())?.is_none();
     let newest_until = if nothing_alive { Revision::new(compact, u32::MAX) } else { view.upper() };
@@ -121,11 +122,8 @@ fn is_hashed(view: &View, at: Revision, tombstone: bool, record: &[u8], newest_u
 const REPLICATED_TABLES: [Table; 8] =
     [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token, Table::Quota];
 
-/// Hashes the readable history, leases, members, alarms and users. The hash does not depend on how
-/// much of them is flushed, or on the progress of the sweep.
-///
-/// # Errors
-/// If the backend can't be read.
+/// Hashes the readable history and the [`REPLICATED_TABLES`]. The hash does not depend on how much
+/// of them is flushed, or on the progress of the sweep.
 pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, RevisionRefusal>> {
     let mut hash = match hash_kv(store, 0)? {
         Ok(keys) => keys.hash,

@@ -30,10 +30,7 @@ impl KeyCount {
 }
 
 impl MvccStore {
-    /// Returns the number of keys. It may read the whole index. `None` if a compaction interrupts that.
-    ///
-    /// # Errors
-    /// If the backend fails.
+    /// Returns the number of keys. It may read the whole index; `None` if a compaction interrupts.
     pub fn count_keys(&self) -> Result<Option<i64>> {
         let before = self.key_count.lock().at(self.current_revision());
         if let Some(counted) = before.counted {
@@ -55,7 +52,7 @@ impl MvccStore {
         Ok(Some(keys))
     }
 
-    /// Makes a write transaction readable, which has changed the number of keys by `added`.
+    /// Makes revision `main` readable, and records that it changed the number of keys by `added`.
     pub(super) fn publish_write(&self, main: i64, added: i64) {
         let mut count = self.key_count.lock();
         let before = count.at(main - 1);

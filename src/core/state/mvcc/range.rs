@@ -34,11 +34,12 @@ pub struct RangeOptions {
     pub sort_by: SortBy,
     pub descend: bool,
     /// No order was requested. Then, without filters, the result is first limited to `limit + 1`
-    /// keys in key order, and sorted after that. Source: etcd 3.7.
+    /// keys in key order, and sorted after that. Source: etcd 3.7,
+    /// `server/etcdserver/txn/range.go`.
     pub unordered: bool,
     pub keys_only: bool,
     pub count_only: bool,
-    /// Inclusive bounds, 0 for none.
+    /// These four are inclusive bounds for the revisions of the returned keys. 0 means no bound.
     pub min_mod: i64,
     pub max_mod: i64,
     pub min_create: i64,
@@ -109,7 +110,7 @@ impl RangeBudget {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RangeResult {
     pub kvs: KvList,
-    /// Instead of `kvs`, the revisions of the records. Only after [`Admission::InParts`].
+    /// The revisions of the records, which replace `kvs` after [`Admission::InParts`].
     pub found: Vec<Revision>,
     /// The limit has cut off further keys.
     pub more: bool,
@@ -120,28 +121,29 @@ pub struct RangeResult {
 /// What is known about the size of a result while it is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResultSize {
-    /// The range has many keys. The size in bytes is not known yet.
+    /// The range has at least 10,000 keys. The size in bytes is not known yet.
     ManyKeys,
     AtLeast(usize),
-    /// All records are found. They are copied to memory next, with this size in the response.
+    /// All records are found, and take this many bytes in the response. They are copied next.
     Exactly(usize),
 }
 
-/// What happens to a result of a certain size.
+/// The caller's decision on a result that is being read. It lets the server limit its memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
     Admitted,
-    /// Records are not copied. The caller reads them in parts. Only for a result with values whose
-    /// exact size is known.
+    /// The records are not copied; the caller reads them in parts with [`View::copy_records`]. This
+    /// is possible only after [`ResultSize::Exactly`], and for a result with values.
     InParts,
     /// The read ends without a result.
     Refused,
 }
 
-/// Decides about a result of this size while it is read.
+/// A callback that learns the size of a result as it grows. It decides whether the read continues,
+/// ends without a result, or returns only the revisions of the records.
 pub(crate) type Admit<'a> = dyn FnMut(ResultSize) -> Admission + 'a;
 
-/// Keys from which on a range reports [`ResultSize::ManyKeys`]. Reading them takes a few milliseconds.
+/// A range reports [`ResultSize::ManyKeys`] after this many keys, a few milliseconds of reading.
 const MANY_KEYS: i64 = 10_000;
 
 /// Runs a range on a view.
@@ -149,7 +151,7 @@ const MANY_KEYS: i64 = 10_000;
 /// The count covers all keys in the range. Filters and sorting are applied to all of them before
 /// the limit, unless no order was requested.
 ///
-/// Source: etcd 3.7, `Range`.
+/// Source: etcd 3.7, `server/etcdserver/txn/range.go`.
 pub fn run_range(view: &View, options: &RangeOptions) -> Result<RangeResult> {
     let mut any = RangeBudget::UNLIMITED;
     Ok(run_range_within(view, options, &mut any)?.expect("no range is more than that"))

@@ -70,12 +70,9 @@ impl MvccStore {
         self.publish_compacted(main, compact);
     }
 
-    /// Deletes the keys whose newest version is one of the main revisions `(from, to]`, but not in
-    /// `kept`. The tombstones get revisions after `last`, the last record that was added, and main
-    /// revision `at`. Returns the last revision.
-    ///
-    /// # Errors
-    /// If the backend can't be read or is damaged.
+    /// Repeats deletes that the other cluster has compacted away. A key is deleted if its newest
+    /// version is in the main revisions `(from, to]`, but not in `kept`. The tombstones get main
+    /// revision `at`, and follow `last`, the last record that was added. Returns the new `last`.
     pub fn delete_unkept(&self, (from, to): (i64, i64), kept: &HashSet<Revision>, at: i64, last: Revision) -> Result<Revision> {
         let view = View::new(self.backend().state(), at);
         let mut deleted = Vec::new();

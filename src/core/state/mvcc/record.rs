@@ -54,7 +54,7 @@ pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, versio
     out.freeze()
 }
 
-/// Size of the buffers for the records of large deletes.
+/// The records of a large delete share buffers of this many bytes.
 const DELETES_BUFFER_BYTES: usize = 4096;
 
 /// Encodes the records of deletes. They share buffers, which is much cheaper than one for each.
@@ -116,18 +116,12 @@ pub(crate) fn delete_event_record(key: &[u8], main: i64) -> Bytes {
     encode_record(key, &[], Revision::new(main, 0), &Version::default())
 }
 
-/// Decodes a record.
-///
-/// # Errors
-/// If it is not a `KeyValue`. The backend is damaged then.
+/// Decodes a record. Fails with [`BackendError::Damaged`] if it is not a `KeyValue`.
 pub fn decode_record(record: Bytes, revision: Revision) -> Result<KeyValue, BackendError> {
     KeyValue::decode(record).map_err(|_| damaged(revision))
 }
 
-/// Returns the value of a record without a copy.
-///
-/// # Errors
-/// Like [`decode_record`].
+/// Returns the value of a record without a copy. Fails like [`decode_record`].
 pub fn value_of(record: &[u8], revision: Revision) -> Result<&[u8], BackendError> {
     let read = || {
         let mut rest = record;

@@ -13,9 +13,9 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Consecutive deleted keys from which on a gap is remembered.
+/// A run of at least this many deleted keys is remembered as a gap (see [`super::gaps`]).
 const GAP_KEYS_MIN: usize = 256;
-/// Versions of one key to step over before a seek to the next key.
+/// After stepping over this many versions of one key, a scan seeks to the next key instead.
 const STEPS_BEFORE_SEEK: usize = 8;
 
 /// Iterates over keys in order, with their newest visible versions. Deleted keys are skipped.
@@ -59,8 +59,8 @@ impl<'a> Scan<'a> {
         for generation in view.generations().filter(|generation| !generation.index().is_empty()) {
             add(Source::Generation(MapKeys::new(generation.index(), first.clone())));
         }
-        // The disk must be opened before the long keys are read: what a sweep deletes from both
-        // later is then still in this snapshot.
+        // The read transaction must be opened before the long keys are read. Then it still has the
+        // records of all versions that are found, even if a sweep deletes them later.
         let disk = view.disk()?;
         if !view.state().long.versions().is_empty() {
             add(Source::Long(MapKeys::new(view.state().long.versions(), first.clone())));
@@ -73,7 +73,7 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Skips the keys before `start`. Sources that are further already do not repeat their steps.
+    /// Skips the keys before `start`. A source that is already past `start` stays where it is.
     pub fn skip_to(&mut self, start: Bytes) -> Result<()> {
         let first = IndexKey::new(start.clone(), self.view.upper());
         self.range = self.range.starting_at(start);
@@ -120,7 +120,7 @@ impl<'a> Scan<'a> {
                 return Ok((!gave_up).then_some((key, found)));
             }
             deleted += 1;
-            // Checked rarely: a lookup and a restart cost as much as a few steps.
+            // Known gaps are looked up rarely: a lookup and a restart cost as much as a few steps.
             if deleted.is_power_of_two()
                 && let Some(end) = self.view.gaps().and_then(|gaps| gaps.lock().end_of_gap(&key))
             {
@@ -213,7 +213,7 @@ impl<'a, V> MapKeys<'a, V> {
                 self.at = Cursor::At(entry.clone());
                 return Some(entry);
             }
-            // The first version of the key is above what is visible: ask for the visible one.
+            // This version is newer than the view, so the scan seeks to the newest visible one.
             entry = self.seek(&IndexKey::new(entry.key().key.clone(), upper))?;
         }
     }

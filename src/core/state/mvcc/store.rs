@@ -28,9 +28,9 @@ pub enum RevisionRefusal {
     Future,
 }
 
-/// Revision of an empty store. Source: etcd.
+/// The revision of an empty store, as in etcd's `server/storage/mvcc/kvstore.go`.
 const REVISION_FIRST: i64 = 1;
-/// The compact revision if nothing was ever compacted. Source: etcd.
+/// The compact revision if nothing was ever compacted. Clients see it in the response to `HashKV`.
 const NEVER_COMPACTED: i64 = -1;
 /// Size of a delete on disk, besides three times the size of its key.
 const KEPT_DELETE_BYTES: usize = 200;
@@ -42,18 +42,16 @@ pub struct MvccStore {
     backend: Arc<Backend>,
     current: AtomicI64,
     compact: AtomicI64,
-    /// Locked while the compact revision is above the current one, between two updates.
+    /// Held while both revisions are raised. A reader that finds the compact revision above the
+    /// current one waits for this lock, and reads the current one again.
     between: Mutex<()>,
-    /// See [`Self::bytes_of_kept_deletes`]: the compact revision, and the bytes at it.
+    /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
     kept_deletes: Mutex<(i64, usize)>,
     pub(super) key_count: Mutex<KeyCount>,
 }
 
 impl MvccStore {
     /// Opens the store and reads its revisions from the backend.
-    ///
-    /// # Errors
-    /// If the backend can't be read.
     pub fn open(backend: Arc<Backend>) -> Result<Self> {
         let StoredRevisions { current, compact, .. } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let (current, compact) = (AtomicI64::new(current), AtomicI64::new(compact));
@@ -67,10 +65,7 @@ impl MvccStore {
         })
     }
 
-    /// Replaces the contents by those of a received snapshot, and continues with its revisions.
-    ///
-    /// # Errors
-    /// If it can't be read. Nothing has changed then.
+    /// Replaces contents and revisions by those of a received snapshot. An error changes nothing.
     pub fn replace(&self, durable: Arc<dyn Durable>) -> Result<()> {
         let StoredRevisions { current, compact, .. } = StoredRevisions::read(durable.read()?.as_ref())?;
         // The compact revision is set first, so that a reader that began below it notices. The
@@ -171,11 +166,12 @@ impl MvccStore {
     /// Raises the compact revision to `at`. Older revisions can't be read any more. Called by
     /// apply.
     ///
-    /// # Refusals
+    /// # Errors
     /// [`RevisionRefusal::Compacted`] if `at` is not above the compact revision,
     /// [`RevisionRefusal::Future`] if it is above the current one.
     ///
-    /// Source: etcd 3.7, `Compact`. 0 is accepted once, if the store was never compacted.
+    /// Source: etcd 3.7, `server/storage/mvcc/kvstore.go`. 0 is accepted once, if the store was
+    /// never compacted.
     pub fn compact(&self, at: i64) -> std::result::Result<(), RevisionRefusal> {
         if at <= self.compact_revision() {
             return Err(RevisionRefusal::Compacted);
@@ -188,11 +184,8 @@ impl MvccStore {
         Ok(())
     }
 
-    /// Returns approximately how many bytes on disk the deletes of the compact revision take. Only a
-    /// later compaction removes them.
-    ///
-    /// # Errors
-    /// If the backend fails.
+    /// Returns approximately how many bytes on disk the deletes of the compact revision take. Only
+    /// a later compaction removes them.
     pub fn bytes_of_kept_deletes(&self) -> Result<usize> {
         let mut known = self.kept_deletes.lock();
         let compact = self.compact_revision();
@@ -208,10 +201,7 @@ impl MvccStore {
     }
 
     /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most,
-    /// but at least one revision.
-    ///
-    /// # Errors
-    /// If the backend fails. The caller must check the compact revision before and after.
+    /// but at least one revision. The caller must check the compact revision before and after.
     pub fn history(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>> {
         let mut out: Vec<RevisionChanges> = Vec::new();
         let mut bytes = 0;
@@ -231,10 +221,8 @@ impl MvccStore {
         Ok(out.into_iter().map(Arc::new).collect())
     }
 
-    /// Returns the record that `key` had before main revision `before`.
-    ///
-    /// # Errors
-    /// If the backend fails. The caller must check the compact revision before and after.
+    /// Returns the record that `key` had before main revision `before`. The caller must check the
+    /// compact revision before and after.
     pub fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>> {
         let view = View::new(self.backend.state(), before - 1);
         let found = view.newest(&Bytes::copy_from_slice(key))?.filter(|found| !found.version.tombstone);
@@ -254,10 +242,6 @@ pub struct StoredRevisions {
 }
 
 impl StoredRevisions {
-    /// Reads the revisions.
-    ///
-    /// # Errors
-    /// If they can't be read or are damaged.
     pub fn read(disk: &dyn DurableRead) -> Result<Self> {
         let read = |name: &[u8]| -> Result<Option<i64>> {
             let Some(value) = disk.get(Table::Meta, name)? else { return Ok(None) };

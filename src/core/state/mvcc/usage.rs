@@ -17,10 +17,10 @@ use quorate_storage::{
 
 /// The largest paths are reported, up to this number. The total includes all.
 const PATHS_MAX: usize = 1000;
-/// Records that are read to find the middle of a prefix.
+/// The number of records that are sampled to find the middle key of a prefix.
 const SAMPLES: i64 = 256;
 
-/// The usage of some keys.
+/// The keys, bytes and versions in one part of a prefix, by path and in total.
 #[derive(Default)]
 pub struct UsageByPath {
     paths: BTreeMap<Bytes, PrefixUsage>,
@@ -29,7 +29,7 @@ pub struct UsageByPath {
     more: bool,
 }
 
-/// Splits the keys of a prefix into two parts of about equal size, which can be counted at the same time.
+/// Returns a key that splits a prefix into two parts of similar size, to count them in parallel.
 pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
     let mut keys = Vec::new();
     for sample in 0..SAMPLES {
@@ -44,11 +44,8 @@ pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
     Ok(keys.get(keys.len() / 2).unwrap_or(prefix).clone())
 }
 
-/// Counts the keys on disk below `prefix`, from `start` and before `end`, by their paths up to `depth`
-/// levels deeper. `view` must be of the newest revision.
-///
-/// # Errors
-/// If the disk cannot be read.
+/// Counts the keys on disk below `prefix`, from `start` and before `end`, by their paths up to
+/// `depth` levels deeper. `view` must be of the newest revision.
 pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<UsageByPath> {
     let _pin = view.state().long.pin();
     let mut counter = Counter {

@@ -18,7 +18,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Bytes of records from which on [`View::read_records`] reports their size, whenever it has doubled.
+/// Above this many bytes, [`View::read_records`] reports the size of a result each time it doubles.
 const RECORDS_REPORTED_BYTES: usize = 1024 * 1024;
 
 /// A version of a key.
@@ -57,7 +57,7 @@ impl Found {
     }
 }
 
-/// Reads versions at or below its revision. It may keep a disk transaction open, so it must not be
+/// Reads versions at or below its revision. It may keep a read transaction open, so it must not be
 /// kept longer than one synchronous operation.
 pub struct View {
     state: Arc<State>,
@@ -83,7 +83,7 @@ impl View {
         self.upper
     }
 
-    /// Returns the disk's snapshot, which is opened when it is first needed.
+    /// Returns the read transaction, which is opened when it is first needed.
     pub fn disk(&self) -> Result<&dyn DurableRead> {
         if self.disk.get().is_none() {
             let opened = self.state.durable.read()?;
@@ -119,8 +119,8 @@ impl View {
             }
         }
         if table::is_long(key) {
-            // The disk must be opened before the index is read: what a sweep deletes from both
-            // later is then still in this snapshot.
+            // The read transaction must be opened before the long keys are read. Then it still has
+            // the record of the version that is found, even if a sweep deletes it later.
             self.disk()?;
             let found = self.state.long.newest(key, upper);
             return Ok(found.map(|(revision, version)| Found { revision, version, record: None }));
@@ -168,7 +168,7 @@ impl View {
         unpack_record(self.disk()?, revision.record_key(false).as_ref(), stored)
     }
 
-    /// Returns a record that may be compressed.
+    /// Returns a record as it is stored, which may be compressed.
     fn stored_record(&self, revision: Revision, tombstone: bool) -> Result<Cow<'_, [u8]>> {
         if let Some(record) = self.disk()?.get(Table::Record, revision.record_key(tombstone).as_ref())? {
             return Ok(Cow::Borrowed(record));

@@ -18,7 +18,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// The writer's disk transaction, kept open for a batch of write transactions.
+/// The writer's read transaction on the disk, kept open for a batch of write transactions.
 ///
 /// It belongs to the backend state under which it was opened: data that was flushed later is still
 /// in that state's closed generation. So it is opened again whenever the state has changed. It is
@@ -32,7 +32,7 @@ pub struct WriterDisk {
 }
 
 impl WriterDisk {
-    /// Closes the disk transaction.
+    /// Closes the read transaction.
     pub fn close(&mut self) {
         self.open = None;
         self.gaps.lock().trim();
@@ -57,8 +57,7 @@ pub struct WriteTxn<'a> {
     disk: RefCell<&'a mut WriterDisk>,
     state: Arc<State>,
     before: i64,
-    /// It only reads, at the same time as the writer. The newest versions may be above its
-    /// revision.
+    /// Whether the transaction only reads. The writer may then add versions above its revision.
     reads_only: bool,
     /// Number of changes so far.
     sub: u32,

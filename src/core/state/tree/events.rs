@@ -28,7 +28,8 @@ const CHILDREN_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub struct EventFilter {
     pub path: Bytes,
     pub recursive: bool,
-    /// Hidden nodes match up to this revision. etcd shows them in past events only.
+    /// Hidden nodes, whose names begin with `_`, match up to this revision. etcd shows them only in
+    /// events from before the wait began.
     pub hidden_until: i64,
     pub scope: Scope,
 }

@@ -1,6 +1,6 @@
 //! The keys as a tree of files and directories, for the HTTP keys API (etcd's v2 API).
 //!
-//! The tree has no separate storage. Everything is an ordinary key, so snapshots, backups and
+//! The tree has no separate table. Everything is an ordinary key, so snapshots, backups and
 //! migrations contain it.
 //!
 //! | key | meaning |

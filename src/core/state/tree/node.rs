@@ -54,7 +54,7 @@ pub enum Action {
     Delete = 5,
     CompareAndDelete = 6,
     Expire = 7,
-    /// Takes an index and changes no node. In etcd, changes of users take indexes.
+    /// Uses up an index and changes no node. It imitates etcd, where changes of users do that.
     Advance = 8,
 }
 
@@ -85,7 +85,7 @@ impl Action {
     }
 }
 
-/// An operation with its node, afterwards and before.
+/// The result of an operation: the node after it, and the node before it if there was one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
     pub action: Action,

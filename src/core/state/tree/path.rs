@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-/// Bytes of a path. Longer ones are refused, and such keys are not part of the tree.
+/// The longest path in bytes. Longer ones are refused, and such keys are not part of the tree.
 pub const BYTES_MAX: usize = 4096;
-/// Names in a path, with the same effect. A write may create a directory for each.
+/// The most names in a path. It is limited because a write may create a directory for each name.
 pub const DEPTH_MAX: usize = 64;
 
 /// Whether a key is the path of a node other than the root.
@@ -54,7 +54,6 @@ pub fn in_order(directory: &[u8], index: i64) -> Bytes {
     concat(directory, format!("/{index:020}").as_bytes())
 }
 
-/// Joins two parts of a key.
 pub fn concat(first: &[u8], second: &[u8]) -> Bytes {
     [first, second].concat().into()
 }

@@ -1,4 +1,5 @@
-//! Checks a write against the tree, and plans its changes of keys. Source of the rules: etcd 3.4.
+//! Checks a write against the tree, and plans its changes of keys. The rules are those of etcd 3.4.
+//! etcd 3.7 still has the v2 store, in `server/etcdserver/api/v2store/store.go`.
 
 use bytes::Bytes;
 use prost::Message;
@@ -80,7 +81,7 @@ pub enum KeyChange {
     DeleteBelow(Bytes),
 }
 
-/// What a write is going to do.
+/// The changes of keys that carry out a write, and the event for its reply.
 pub struct Plan {
     pub event: Event,
     pub changes: Vec<KeyChange>,

@@ -5,7 +5,7 @@
 //! compressed record   0 | number of the dictionary (1) | plain length (4, little-endian) | zstd frame | padding
 //! ```
 //!
-//! Each member compresses independently. Replies, hashes and snapshot files have the plain bytes. A
+//! Each member compresses independently. Replies, hashes and backups have the plain bytes. A
 //! dictionary is committed with its first record, and is never changed or removed.
 
 use std::{borrow::Cow, cell::RefCell, io, sync::OnceLock};
@@ -21,17 +21,17 @@ const HEADER_BYTES: usize = 6;
 const LEVEL: i32 = 1;
 /// Shorter records stay plain.
 const RECORD_BYTES_MIN: usize = 200;
-/// Records are padded to this part of their length. So the quota also limits the size of snapshot
-/// files, and the work of reading everything.
+/// A compressed record is padded to at least its plain length divided by this number. So the space
+/// quota also limits the size of backups, and the work of reading everything.
 const RATIO_MAX: usize = 16;
-/// After records that do not compress, up to this number of further ones are not tried.
+/// While records do not compress, fewer are tried, down to one in this many.
 const SKIPPED_MAX: usize = 64;
 const DICTIONARY_BYTES: usize = 48 * 1024;
-/// A sample is the start of a record.
+/// At most this many bytes from the start of a record are taken as a sample.
 const SAMPLE_BYTES: usize = 8 * 1024;
-/// Bytes of samples from which a dictionary is trained.
+/// A dictionary is trained as soon as this many bytes of samples are collected.
 const TRAINING_BYTES: usize = 1024 * 1024;
-/// After each training, fewer records are sampled: in the end one of this number.
+/// Each training makes sampling rarer, down to one in this many records.
 const SAMPLE_INTERVAL_MAX: usize = 1021;
 
 /// The dictionaries of one store by their numbers, prepared at their first use.
@@ -46,7 +46,7 @@ pub fn unpacked_len(stored: &[u8]) -> usize {
 /// Returns the plain form of the row of [`Table::Record`] with this key.
 ///
 /// # Errors
-/// If the record or its dictionary is damaged.
+/// [`BackendError::Damaged`] if the record or its dictionary is damaged.
 pub fn unpack_record<'a>(disk: &dyn DurableRead, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>> {
     thread_local!(static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create()));
     let Some((number, length, padded)) = split_header(stored) else { return Ok(Cow::Borrowed(stored)) };
@@ -92,11 +92,8 @@ pub struct Compressor {
 }
 
 impl Compressor {
-    /// Continues with the newest dictionary of `disk`. Needed before a commit unless this compressor
-    /// has written all earlier commits.
-    ///
-    /// # Errors
-    /// If the dictionary cannot be read.
+    /// Loads the newest dictionary of `disk`. Call it before a commit, unless this compressor has
+    /// written all earlier commits.
     pub fn prepare(&mut self, disk: &dyn DurableRead) -> Result<()> {
         match disk.last(Table::Dictionary)? {
             None => self.newest = None,
@@ -140,11 +137,11 @@ impl Compressor {
         Some(self.newest.insert(better))
     }
 
-    /// Returns an encoder that saves a tenth more than the newest one, on samples that it has not seen.
+    /// Trains a dictionary. Returns it if it beats the newest one by a tenth, on unseen samples.
     fn train(&mut self, samples: &[Vec<u8>]) -> Option<Encoder> {
         let number = self.newest.as_ref().map_or(Some(0), |newest| newest.number.checked_add(1))?;
         let (training, test) = samples.split_at(samples.len() / 8 * 7);
-        // Much cheaper than a training on random or encrypted values.
+        // This quick test avoids an expensive training on random or encrypted values.
         let joined = test.concat();
         bulk::compress(&joined, LEVEL).ok().filter(|packed| is_worth_it(packed.len(), joined.len()))?;
         // Training fails on samples from which nothing can be learned.
@@ -159,7 +156,7 @@ fn is_worth_it(packed: usize, plain: usize) -> bool {
     packed <= plain / 3 * 2
 }
 
-/// Selects one of every few records.
+/// Selects one record in each `interval`, which grows while the work does not pay off.
 #[derive(Default)]
 struct Backoff {
     interval: usize,

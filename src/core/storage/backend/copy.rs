@@ -1,4 +1,4 @@
-//! Copies a store in small steps while it changes. The pages of the copy are full.
+//! Defragmentation: copies a store in small steps while it changes. The copy's pages are full.
 //!
 //! Each step copies the next rows of the newest commit. Changes of rows that were copied before
 //! are recorded, and repeated in the next step. So no read transaction stays open, and the two stores
@@ -32,10 +32,8 @@ impl StoreCopy {
         RecordingBatch { copy: self, batch }
     }
 
-    /// Copies about `bytes_max` bytes. Returns whether the copy is complete.
-    ///
-    /// # Errors
-    /// If one of the stores fails. The copy must be discarded then.
+    /// Copies about `bytes_max` bytes. Returns whether the copy is complete. After an error of
+    /// either store, the copy must be discarded.
     pub fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<bool> {
         let mut is_complete = false;
         Arc::clone(&self.target).commit(&mut |batch| {

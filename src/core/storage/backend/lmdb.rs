@@ -32,7 +32,7 @@ use crate::writeback::Writeback;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
-/// The least address space to try if the system limits it.
+/// If the system limits the address space, smaller reservations are tried down to this size.
 const MAP_BYTES_MIN: usize = 1 << 32;
 /// Maximum number of concurrent read transactions.
 const READERS_MAX: u32 = 4096;
@@ -45,7 +45,7 @@ const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
 
 /// A B-tree in the file. Each table has one, and [`records`] have two.
 type Tree = Database<Raw, Raw>;
-/// Tables that do not exist in files of earlier versions.
+/// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
 const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota];
 
 /// An open LMDB file.
@@ -71,8 +71,8 @@ struct OpenFile {
     handle: GradualRemoval,
 }
 
-/// Tracks the oldest open snapshot. There is one `Arc` for each commit, with the file size after
-/// it. Each snapshot holds the `Arc` of the commit that it reads.
+/// Tracks the open read transactions. There is one `Arc` for each commit, with the file size after
+/// it. Each read transaction holds the `Arc` of the commit that it reads.
 struct Readers {
     newest: ArcSwap<u64>,
     /// Earlier commits that are still being read, oldest first.
@@ -115,7 +115,9 @@ impl Lmdb {
     /// Opens or creates the file at `path`. LMDB puts its lock file beside it.
     ///
     /// # Errors
-    /// When the file cannot be opened or is not an LMDB file.
+    /// [`BackendError::DamagedFile`] if it is not a consistent LMDB file,
+    /// [`BackendError::DiskFull`] if there is no space for the lock file, and the errors of LMDB
+    /// and the system.
     pub fn open(path: &Path) -> Result<Self> {
         Self::open_for_writing(path, EnvFlags::empty())
     }
@@ -156,7 +158,7 @@ impl Lmdb {
     /// early; this function does not.
     ///
     /// # Errors
-    /// When the file cannot be opened, is not an LMDB file, or lacks a table.
+    /// Those of [`Self::open`], and [`BackendError::DamagedFile`] if a table is missing.
     pub fn open_read_only(path: &Path) -> Result<Self> {
         let place = path.display().to_string();
         pages::check_all(path).map_err(|error| page_error(error, &place))?;
@@ -328,7 +330,8 @@ impl Durable for Lmdb {
     }
 
     fn check_pages(&self) -> Result<()> {
-        // The reader keeps the pages from being reused. No commit may change the meta pages while they are read.
+        // The read transaction keeps pages from being reused during the check. The write
+        // transaction prevents commits while the meta pages are read.
         let _reader = self.read()?;
         let no_commits = self.env.write_txn().map_err(fault(&self.file.place, "check"))?;
         pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.file.place))

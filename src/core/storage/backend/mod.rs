@@ -6,7 +6,7 @@
 //!  reader ◄──────────┴──────────────────────────────┴──────────────────────────┘
 //! ```
 //!
-//! - [`Durable`] is the disk: LMDB, or memory in tests. It has snapshot reads and atomic, synced
+//! - [`Durable`] is the disk: LMDB, or memory in tests. It has read transactions and atomic, synced
 //!   commits.
 //! - A [`Generation`] holds applied changes in memory. Committing each Raft batch to LMDB would
 //!   limit the write rate, and the Raft log has already made the changes durable.
@@ -15,7 +15,7 @@
 //! - A [`State`] is what a reader uses. It must take the generations first and open the disk's read
 //!   transaction after that. In the other order it could miss a generation that was just flushed.
 //!
-//! Not here: the meaning of revisions (`state/mvcc`) and when to flush (`server/flusher`).
+//! `quorate-state` gives revisions their meaning. `core/server/disk` decides when to flush.
 
 mod compression;
 mod copy;
@@ -89,10 +89,9 @@ pub struct Sizes {
     pub in_use: u64,
 }
 
-/// Ordered tables with snapshot reads and atomic, synced commits.
+/// Ordered tables with read transactions and atomic, synced commits.
 pub trait Durable: Send + Sync + 'static {
-    /// Opens a snapshot. Close it soon: the pages that later commits free cannot be reused until
-    /// then.
+    /// Opens a read transaction. Close it soon: until then, pages that commits free are not reused.
     fn read(&self) -> Result<Box<dyn DurableRead>>;
     /// Fills a batch and commits it atomically. The batch is durable when this returns.
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()>;
@@ -103,9 +102,9 @@ pub trait Durable: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Returns how much the file has grown since the oldest open snapshot was taken, in bytes.
+    /// Returns how much the file has grown since the oldest open read transaction began, in bytes.
     ///
-    /// Until that snapshot is closed, commits cannot reuse freed pages, so the file grows by
+    /// Until that transaction is closed, commits cannot reuse freed pages, so the file grows by
     /// everything that they change.
     fn grown_under_reader(&self) -> u64 {
         0
@@ -118,18 +117,18 @@ pub trait Durable: Send + Sync + 'static {
     fn index_bytes(&self) -> Result<u64> {
         Ok(0)
     }
-    /// Returns the number of open snapshots, if they are counted.
+    /// Returns the number of open read transactions, if they are counted.
     fn open_readers(&self) -> usize {
         0
     }
 }
 
-/// A key and its value, borrowed from a snapshot.
+/// A key and its value, borrowed from a read transaction.
 pub type Row<'a> = (&'a [u8], &'a [u8]);
 /// Rows in ascending key order.
 pub type Rows<'a> = Box<dyn Iterator<Item = Result<Row<'a>>> + 'a>;
 
-/// A snapshot of all tables.
+/// A read transaction: a consistent view of all tables as of one commit.
 pub trait DurableRead: Send {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>>;
     /// Returns the first row at or after `key`.
@@ -165,7 +164,7 @@ pub trait Batch {
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()>;
 }
 
-/// The parts that a reader merges.
+/// The generations and the disk at one moment. A reader merges them, newest first.
 #[derive(Clone)]
 pub struct State {
     /// Receives the changes that are being applied.
@@ -188,9 +187,6 @@ pub struct Backend {
 
 impl Backend {
     /// Creates a backend on top of `durable` and loads the index of long keys.
-    ///
-    /// # Errors
-    /// When the disk cannot be read.
     pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
         let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
         let state = State { active: Arc::default(), closed: None, long, durable };
@@ -234,8 +230,7 @@ impl Backend {
         self.flushed.notify_all();
     }
 
-    /// Waits until no closed generation is left, or `should_stop` returns true. It is called every 200
-    /// ms.
+    /// Waits until no closed generation is left, or `should_stop`, called every 200 ms, is true.
     pub fn wait_flushed(&self, should_stop: impl Fn() -> bool) {
         let mut change = self.change.lock();
         while self.state.load().closed.is_some() && !should_stop() {
@@ -244,13 +239,10 @@ impl Backend {
     }
 
     /// Replaces the whole content by that of another disk file, for example a received snapshot.
-    /// Active readers keep the old one.
+    /// Active readers keep the old one. If the new file cannot be read, nothing changes.
     ///
     /// `before` is called when no error can occur any more, and before a reader can see the new
     /// content.
-    ///
-    /// # Errors
-    /// When the new file cannot be read.
     pub fn replace(&self, durable: Arc<dyn Durable>, before: impl FnOnce()) -> Result<()> {
         let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
         let _change = self.change.lock();

@@ -66,16 +66,16 @@ pub struct Latest {
 /// `None` is a removed row.
 pub(crate) type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
 
-/// Changes of one transaction from which on [`Generation::expect_changes`] drops the table of latest
-/// versions. The generation is closed soon after this number.
+/// A transaction with this many changes turns off a generation's hash table of newest versions.
 const MANY_CHANGES: usize = 10_000;
 
 /// A generation of changes. Only one thread writes at a time.
 pub struct Generation {
     index: SkipMap<IndexKey, OverlayVersion>,
     records: RwLock<Vec<RecordRow>>,
-    /// The newest version of each key. The writer looks up every key that it changes. `None` after
-    /// a large delete: the index has the same, and is slower to search but need not be filled twice.
+    /// The newest version of each key, as a fast lookup for the writer. `None` after a large
+    /// delete, for which filling it would cost more than it saves. The writer then searches
+    /// `index`.
     latest: Mutex<Option<HashMap<Bytes, Latest>>>,
     small: Mutex<SmallRows>,
     bytes: AtomicUsize,
@@ -177,7 +177,7 @@ impl Generation {
         self.small.lock()
     }
 
-    /// The approximate memory usage.
+    /// The approximate memory usage, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Atomic::Relaxed)
     }

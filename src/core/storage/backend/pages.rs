@@ -29,10 +29,10 @@ use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{Row, Table, table::SECOND_RECORD_TREE};
 
-/// In larger files only the branches are checked at once, so that a start is fast. Scans check the
-/// leaves with [`check_leaf`].
+/// In files above this size the leaves are not checked at the start, which would take too long.
+/// Scans check them with [`check_leaf`].
 const LEAVES_BYTES_MAX: u64 = 512 << 20;
-/// In larger files the branches are checked only after the start.
+/// In files above this size the branches are checked only after the start, by [`check_in_use`].
 const BRANCHES_AT_START_BYTES_MAX: u64 = 2 << 30;
 /// Maximum number of adjacent pages that are read at once.
 const RUN_PAGES: usize = 64;
@@ -55,7 +55,7 @@ const SUB_TREE: u16 = 2;
 /// the tree.
 const INTEGER_KEYS: u16 = 8;
 const NO_SUB_DIR: u16 = 0x4000;
-/// More than LMDB ever uses.
+/// A tree that claims to be deeper than this is damaged.
 const DEPTH_MAX: u16 = 32;
 
 /// The file is damaged, or it cannot be read.
@@ -97,7 +97,8 @@ pub(super) fn check_all(path: &Path) -> Result<()> {
 /// compares no keys, so each search can afford it.
 pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
     let page = Page::read(bytes, number(&bytes[..8]), LEAF)?;
-    // Each border between nodes is one start and one end, so all borders cancel out.
+    // If the nodes fill the page, each one ends where another one starts, or at the end of the
+    // page. Then every offset occurs twice, and the exclusive or of all of them is 0.
     let mut borders = short(bytes, 14) ^ bytes.len();
     for row in 0..page.rows {
         let at = page.row(row)?;
@@ -108,7 +109,7 @@ pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
     if borders == 0 { Ok(()) } else { damage(format!("the rows of page {} do not fill it", page.number)) }
 }
 
-/// Checks that this is the first of enough pages for a value.
+/// Checks that `page` is the first of enough overflow pages to hold a value of `length` bytes.
 pub(super) fn check_large_value(page: &[u8], length: usize) -> Result<()> {
     if short(page, 10) != usize::from(OVERFLOW) || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page.len()) as u64 {
         return damage(format!("page {} does not begin a value of {length} bytes", number(&page[..8])));
@@ -127,7 +128,8 @@ pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
     (short(head, 4) == 0).then_some((key, rest.get(..short(head, 0))?))
 }
 
-/// Returns the bytes that a row takes in a leaf. A leaf has at least two, so a large value is elsewhere.
+/// Returns the bytes that a row takes in a leaf. If it would take more than half of the leaf, its
+/// value is on overflow pages, and the leaf holds only a page number.
 pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: usize) -> usize {
     let with = |value_bytes| 2 + even(ROW_HEAD + key_bytes + value_bytes);
     if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 { with(value_bytes) } else { with(8) }
@@ -326,7 +328,6 @@ struct Walk<'a> {
     leaves: bool,
 }
 
-/// A page that was read.
 struct Page<'a> {
     number: u64,
     bytes: &'a [u8],

@@ -7,13 +7,13 @@
 //! long     main(8) sub(4)                         Version                          like index, for keys too long for LMDB
 //! lease    id(8)                                  granted(8) remaining(8)          in seconds
 //! attach   lease id(8) main(8) sub(4)             key                              revision that attached the key
-//! member   id(8)                                  encoded membershippb.Member      empty value: a removed member
+//! member   id(8)                                  encoded membershippb.Member      with id 0: a removed member
 //! alarm    type(4) member(8)                      (empty)
 //! user     name; if long, its start and a digest  encoded authpb.User
 //! role     same as user                           encoded authpb.Role
 //! token    SHA-256 of the token's letters(32)     index(8) renewed(8) user         issued and last renewed by these entries
 //! dictionary  number(1)                           zstd dictionary                  never changed or removed
-//! quota    prefix                                 encoded storage.Quota
+//! quota    prefix                                 encoded storage.Quota            prefix quotas
 //! meta     name                                   see `meta`
 //!
 //! Version  flags(1) create(8) version(8) lease(8) size(varint), integers little-endian
@@ -92,7 +92,7 @@ impl Table {
     }
 }
 
-/// In LMDB, [`Table::Record`] has a tree with its own name, and this one.
+/// The name of the second LMDB tree of [`Table::Record`]. See `lmdb/records.rs`.
 pub(crate) const SECOND_RECORD_TREE: &str = "record2";
 /// Longest key that LMDB accepts in its default build.
 pub const BACKEND_KEY_BYTES_MAX: usize = 511;
@@ -250,7 +250,7 @@ pub fn attach_key(lease: i64, revision: Revision) -> [u8; 20] {
 
 /// Keys in [`Table::Meta`].
 pub mod meta {
-    /// Applied index, term and configuration; see the encoding of `AppliedState`.
+    /// Applied index, term and configuration, as an encoded `Snapshot` message of `peer.proto`.
     pub const APPLIED: &[u8] = b"applied";
     /// Newest main revision, little-endian i64.
     pub const CURRENT_REVISION: &[u8] = b"current_revision";

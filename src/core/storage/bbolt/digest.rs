@@ -1,7 +1,7 @@
-//! The SHA-256 of a snapshot. It follows the last page.
+//! The SHA-256 digest of a backup, which follows the last page.
 //!
 //! All pages have a multiple of 512 bytes. So a file whose length is 32 modulo 512 has a digest.
-//! Source: etcd 3.7, `etcdutl snapshot restore`.
+//! Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
 
 use std::io::{self, Write};
 
@@ -9,7 +9,6 @@ use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 
 use super::{BboltError, ReadAt, Result};
 
-/// Size of the digest.
 pub const DIGEST_BYTES: usize = SHA256_OUTPUT_LEN;
 /// The length of a file without digest is a multiple of this.
 const UNIT_BYTES: u64 = 512;
@@ -55,7 +54,7 @@ impl<W: Write> Write for DigestWriter<W> {
     }
 }
 
-/// Checks the digest at the end of a snapshot.
+/// Checks the digest at the end of a backup.
 ///
 /// # Errors
 /// [`BboltError::NoDigest`] if there is none, [`BboltError::Digest`] if it is wrong.

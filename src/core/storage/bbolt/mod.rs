@@ -1,4 +1,4 @@
-//! Reads and writes bbolt files, the format of etcd's database and snapshots.
+//! Reads and writes bbolt files, the format of etcd's database and of backups.
 //!
 //! A file is an array of pages. Pages 0 and 1 name the root page. From there, branch pages lead to
 //! leaf pages with keys and values in order. The root's values are buckets: separate trees.
@@ -12,9 +12,10 @@
 //! - [`layout`] has the bytes of pages
 //! - [`reader`] reads a file, and reports damage with its place
 //! - [`writer`] writes a file as a stream
-//! - [`digest`] is the SHA-256 that follows a snapshot's last page
+//! - [`digest`] is the SHA-256 that follows a backup's last page
 //!
-//! All integers are little-endian. Source: bbolt 1.3 and 1.4.
+//! All integers are little-endian. Source: bbolt 1.5, `page.go`, `meta.go` and `bucket.go` in
+//! `internal/common`.
 
 pub mod digest;
 mod layout;

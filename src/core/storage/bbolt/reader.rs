@@ -1,8 +1,8 @@
-//! Reads a bbolt file: a snapshot, or the database of an etcd that does not run.
+//! Reads a bbolt file: a backup, or the database of a stopped etcd member.
 //!
 //! Only the pages on the way to a row are in memory. Each page is checked when it is read: its id,
 //! type and size, the positions of its keys and values, and their order, also across pages. bbolt
-//! has no checksums, so a changed value is not noticed here. Snapshots have one: see
+//! has no checksums, so a changed value is not noticed here. Backups have a checksum: see
 //! [`digest`](super::digest).
 
 use std::{fs::File, io, os::unix::fs::FileExt};
@@ -25,16 +25,10 @@ const PAGE_WITH_OVERFLOW_BYTES_MAX: u64 = 1 << 30;
 
 /// Bytes that can be read at any position.
 pub trait ReadAt {
-    /// Returns the number of bytes.
-    ///
-    /// # Errors
-    /// When the system returns one.
+    /// Returns the length in bytes.
     fn length(&self) -> io::Result<u64>;
 
-    /// Fills the buffer with the bytes from `at` on.
-    ///
-    /// # Errors
-    /// When the system returns one, or the end comes first.
+    /// Fills the buffer with the bytes from `at` on. Fails with `UnexpectedEof` if they end early.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()>;
 }
 
@@ -71,7 +65,8 @@ impl<F: ReadAt> Database<F> {
     /// Opens a file, and checks its header and its length.
     ///
     /// # Errors
-    /// If the file is not a complete bbolt file.
+    /// [`BboltError::Foreign`] if it has no valid header, [`BboltError::Version`] if it has another
+    /// format, and [`BboltError::CutOff`] if it is shorter than its header says.
     pub fn open(file: F) -> Result<Self> {
         let length = file.length()?;
         let meta = newest_meta(&file, length)?;
@@ -87,10 +82,8 @@ impl<F: ReadAt> Database<F> {
         self.meta.pages * u64::from(self.meta.page_bytes)
     }
 
-    /// Returns the names of all buckets, in order.
-    ///
-    /// # Errors
-    /// If the file is damaged or cannot be read.
+    /// Returns the names of all buckets, in order. A damaged page is a [`BboltError::Damaged`],
+    /// here and in all other reads.
     pub fn buckets(&self) -> Result<Vec<Vec<u8>>> {
         let mut names = Vec::new();
         let mut root = Cursor::at(self, self.meta.root, IS_BUCKET);
@@ -101,9 +94,6 @@ impl<F: ReadAt> Database<F> {
     }
 
     /// Returns the rows of a bucket. `None` if there is no such bucket.
-    ///
-    /// # Errors
-    /// If the file is damaged or cannot be read.
     pub fn bucket(&self, name: &[u8]) -> Result<Option<Cursor<'_, F>>> {
         let mut root = Cursor::at(self, self.meta.root, IS_BUCKET);
         while let Some((found, value)) = root.next()? {
@@ -271,9 +261,6 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
     }
 
     /// Returns the next key and its value. `None` after the last one.
-    ///
-    /// # Errors
-    /// If the file is damaged or cannot be read.
     #[expect(clippy::should_implement_trait, reason = "an iterator cannot lend its buffer")]
     pub fn next(&mut self) -> Result<Option<(&[u8], &[u8])>> {
         while self.next == self.count {

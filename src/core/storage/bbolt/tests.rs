@@ -63,7 +63,7 @@ fn written_files_read_back() {
     }
 }
 
-/// A branch page with a single child makes bbolt panic. Here each leaf has one row.
+/// Each leaf has one row here, so that few rows give a tree of several levels.
 #[test]
 fn branch_pages_have_several_children() {
     for count in [1, 2, 49, 50, 51, 99, 100, 101, 149, 150, 151, 2500, 4999, 5000, 5001] {
@@ -140,7 +140,7 @@ fn newer_format_is_refused() {
 }
 
 #[test]
-fn changed_snapshot_has_a_wrong_digest() {
+fn changed_backup_has_a_wrong_digest() {
     let mut file = written(&of(&[("key", rows(50, 17, 40))]));
     let middle = file.len() / 2;
     file[middle] ^= 1;
@@ -153,7 +153,7 @@ fn changed_snapshot_has_a_wrong_digest() {
 fn mangled_files_never_panic() {
     let small = written(&of(&[("alarm", rows(0, 4, 0)), ("key", rows(300, 17, 40)), ("meta", rows(3, 8, 8))]));
     quorate_testing::mangle::never_panics(&[small], |bytes| {
-        // Contents may differ, since only snapshots have a checksum.
+        // Contents may differ, since only backups have a checksum.
         _ = read(bytes);
         _ = verify(&bytes);
     });

@@ -1,7 +1,7 @@
 //! Writes a bbolt file from rows in order. Memory holds a few pages for each level of a tree.
 //!
 //! The first page of the file names its root page and its number of pages. So the rows are needed
-//! twice: [`measure`] counts the pages, and [`write`] writes them.
+//! twice: [`measure`] counts the pages, and [`write()`] writes them.
 //!
 //! ```text
 //!  meta, meta, pages of the first bucket, pages of the second bucket, .., root page
@@ -13,25 +13,19 @@ use std::io::{self, Write};
 
 use super::layout::{BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES, PageHeader};
 
-/// Children of a branch page. The last page of a level has up to twice as many, and never a single
-/// one: bbolt panics on such a page when it deletes keys. With revisions as keys they fit 4 KiB.
+/// The number of children of a branch page. The last page of a level takes the rest, up to twice as
+/// many, so that no page is underfilled. With revisions as keys they fit in 4 KiB.
 const CHILDREN: usize = 50;
 /// Pages before the first bucket.
 const META_PAGES: u64 = 2;
 
-/// Receives the rows of a file: for each bucket in the order of names its rows in the order of
-/// keys.
+/// Receives the contents of a file: the buckets in the order of their names, and after each bucket
+/// its rows in the order of their keys. A wrong order is an error of the kind `InvalidInput`.
 pub trait Buckets {
     /// Begins the next bucket.
-    ///
-    /// # Errors
-    /// When the file cannot be written, or the bucket is not in order.
     fn bucket(&mut self, name: &[u8]) -> io::Result<()>;
 
-    /// Adds a row to the bucket.
-    ///
-    /// # Errors
-    /// When the file cannot be written, or the row is not in order.
+    /// Adds a row to the current bucket.
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()>;
 }
 

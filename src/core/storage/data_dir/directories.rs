@@ -1,4 +1,5 @@
-//! The file `directories`: the ids of the data directories of all members. See `peer::Directories`.
+//! The file `directories`: a random id for the data directory of each member. The ids reveal a
+//! member that has lost its directory; see `core/peer/directories.rs`.
 
 use std::{collections::BTreeMap, fs, io};
 
@@ -32,10 +33,7 @@ fn parse(bytes: &[u8]) -> Result<BTreeMap<u64, u64>, String> {
 
 impl DataDir {
     /// Returns the ids of data directories by member, including this one. `None` if they were never
-    /// written.
-    ///
-    /// # Errors
-    /// When they cannot be read or are damaged.
+    /// written, and [`DataDirError::Identity`] if the file is damaged.
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
         let path = self.root.join(NAME);
         let bytes = match fs::read(&path) {
@@ -47,10 +45,7 @@ impl DataDir {
         parse(&bytes).map(Some).map_err(damaged)
     }
 
-    /// Replaces the saved ids.
-    ///
-    /// # Errors
-    /// When they cannot be written.
+    /// Replaces the saved ids atomically.
     pub fn set_directories(&self, directories: &BTreeMap<u64, u64>) -> Result<(), DataDirError> {
         let file = DirectoriesFile { directories: directories.clone(), checksum: checksum(directories) };
         replace_file(&self.root, NAME, &serde_json::to_vec_pretty(&file).expect("numbers are JSON"))

@@ -1,4 +1,4 @@
-//! What one run of a member notes for the next one: the files `last-run` and `damaged`.
+//! The files `last-run` and `damaged`, which one run of a member writes for the next one.
 
 use std::{fs, io, path::Path};
 
@@ -9,7 +9,7 @@ use super::{DataDirError, io_error, replace_file, sync_dir};
 const LAST_RUN: &str = "last-run";
 const DAMAGED: &str = "damaged";
 
-/// Facts that must be known even if the state cannot be read.
+/// The peers of the last run, for a repair when the state is unreadable, and its space quota.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRun {
     /// Ids and peer URLs of the other members.

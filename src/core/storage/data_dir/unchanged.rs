@@ -28,7 +28,8 @@ impl ReadOnlyDir {
     /// Locks a directory that a member has used.
     ///
     /// # Errors
-    /// When the directory does not exist, was never used, or is used by another process.
+    /// Those of [`super::DataDir::open`] and [`super::DataDir::identity`], and
+    /// [`DataDirError::StateLost`] if the directory was never used.
     pub fn open(root: &Path, log: Option<&Path>) -> Result<Self, DataDirError> {
         fs::read_dir(root).map_err(io_error(root))?;
         if root.join("member").join("wal").is_dir() {
@@ -64,10 +65,7 @@ impl ReadOnlyDir {
         &self.identity
     }
 
-    /// Opens the state.
-    ///
-    /// # Errors
-    /// When it is missing or damaged.
+    /// Opens the state. Fails with [`DataDirError::StateLost`] if its file is missing or empty.
     pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
         let state = self.root.join("state");
         let current = state.join("CURRENT");
@@ -87,9 +85,6 @@ impl ReadOnlyDir {
 
 /// Returns whether a new member may use `root`: it does not exist, or contains only what is created
 /// before the first write.
-///
-/// # Errors
-/// When it cannot be read.
 pub fn is_vacant(root: &Path) -> Result<bool, DataDirError> {
     if is_used(root) {
         return Ok(false);

@@ -52,7 +52,7 @@ impl Default for FileSizes {
 }
 
 impl FileSizes {
-    /// Returns sizes with which the log of a small disk fits into its reserve.
+    /// Returns file sizes that fit the log into the reserve of a disk ([`DiskSpace::usable`]).
     pub fn for_disk(disk: DiskSpace) -> Self {
         let file_bytes = (disk.total / 64).clamp(1 << 20, Self::default().file_bytes);
         Self { file_bytes, purge_above_bytes: 2 * file_bytes }
@@ -162,8 +162,7 @@ impl EngineLog {
             enable_log_recycle: false,
             ..Config::default()
         };
-        // The engine panics on some kinds of damage, for example on a missing file between two
-        // others.
+        // A panic of the engine while it opens the log counts as damage.
         let failure = FirstFailure::default();
         let files = if read_only { LogFiles::read_only } else { LogFiles::new };
         let files = Arc::new(files(failure.clone(), Arc::clone(&marker)));

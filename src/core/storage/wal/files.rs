@@ -79,8 +79,8 @@ impl LogFiles {
         Self { system: DefaultFileSystem, failure, marker, read_only: false }
     }
 
-    /// Files that are not changed. When the engine opens or closes a log, it truncates files: it
-    /// removes an incomplete last record and preallocated space. Here this is only simulated.
+    /// Like [`Self::new`], but changes no file. The engine truncates files when it opens or closes
+    /// a log, to remove an incomplete record and preallocated space. Here this is only simulated.
     pub(crate) fn read_only(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
         Self { read_only: true, ..Self::new(failure, marker) }
     }

@@ -1,6 +1,7 @@
-//! The thread "wal": makes log writes durable in groups, while the node thread exchanges messages.
+//! The thread "wal": makes log writes durable in groups, while the thread "raft" exchanges
+//! messages.
 //!
-//! All waiting writes are written together with one sync. The node thread passes on at most one
+//! All waiting writes are written together with one sync. The thread "raft" passes on at most one
 //! write per iteration, and holds back everything that depends on it. So the number of waiting
 //! writes is limited by how many uncommitted entries the node may have.
 

@@ -14,7 +14,8 @@ use crate::disk_space::DiskSpace;
 
 const DELETED_PART: usize = 10;
 const SAVED_PART: usize = 6;
-/// The deletes of earlier runs are unknown. With this guess, up to a million records are measured at once.
+/// The initial count of deleted records, since the deletes of earlier runs are unknown. With it, a
+/// file with less than a million records is measured right after the start.
 const DELETED_AT_START: usize = 100_000;
 
 pub(crate) struct Packing {
@@ -61,7 +62,8 @@ impl Packing {
 }
 
 impl Measurement {
-    /// Measures whole leaves. After the last one, returns how many can be saved.
+    /// Measures whole leaves of about `bytes_max` bytes. After the last leaf of the tree, returns
+    /// the number of leaves that packing would save.
     fn step(&mut self, disk: &LmdbRead, page_bytes: usize, bytes_max: usize) -> Result<Option<usize>> {
         let (mut bytes, mut leaf) = (0, 0);
         for row in disk.scan(Table::Record, &self.next)? {
@@ -85,7 +87,7 @@ impl Measurement {
     }
 }
 
-/// Returns `false` if the disk has no space for the next record.
+/// Moves about `bytes_max` bytes of records to the front tree. `false` if the disk is too full.
 fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
     let free = DiskSpace::of(lmdb.env.path()).map_or(u64::MAX, |disk| disk.free);
     lmdb.write(|txn| {

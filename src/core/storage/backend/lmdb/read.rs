@@ -23,8 +23,7 @@ pub(crate) struct LmdbRead {
 
 impl LmdbRead {
     pub(crate) fn begin(lmdb: &Lmdb) -> Result<Self> {
-        // Read before the transaction begins. So a snapshot may count as older than it is, but
-        // never as newer.
+        // This is loaded first, so the transaction may count as older than it is, but never newer.
         let commit = lmdb.readers.newest.load_full();
         let txn = lmdb.env.clone().static_read_txn().map_err(fault(&lmdb.file.place, "read"))?;
         Ok(Self { txn, file: Arc::clone(&lmdb.file), _commit: commit })
@@ -50,7 +49,8 @@ impl LmdbRead {
         if from.is_empty() {
             return Ok(scan);
         }
-        // A search may pass the wanted row if its key is damaged. It then finds an older version, or none.
+        // A search skips the wanted row if its key is damaged, and then finds an older version or
+        // none. So the row before the result is verified too.
         let before = match scan.first.and_then(|(key, _)| pages::row_before(scan.leaf, key)) {
             Some(row) => Some(checked_row(table, row)?),
             None => {
@@ -138,7 +138,7 @@ pub(crate) struct TreeScan<'a> {
     /// `None` after the last row.
     rows: Option<RoRange<'a, Raw, Raw>>,
     first: Option<Row<'a>>,
-    /// The rows that a scan of the whole tree must find.
+    /// The number of rows that LMDB has recorded for the tree. `None` if the scan covers a part.
     counted: Option<u64>,
     found: u64,
     /// The last checked leaf.

@@ -22,7 +22,7 @@ pub(crate) struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// Notes that the scan reads these bytes of the map.
+    /// Records that the scan reads these bytes of the memory map, and requests the following ones.
     pub(crate) fn visit(&mut self, bytes: &[u8]) {
         for start in self.next_request(bytes.as_ptr().addr(), bytes.len()).step_by(STEP_BYTES) {
             // SAFETY: this advice changes no memory. If it fails, the scan is only slower.

@@ -2,7 +2,6 @@
 
 use super::super::{BackendError, Result, Row, Table};
 
-/// Size of the checksum of a row.
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 
 pub(crate) fn checksum(table: Table, key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
