@@ -80,8 +80,8 @@ const IMPURE_PATHS: &[&str] = &[
 
 /// A library or module, and the prefixes of the files in `src` that may name it.
 const USERS: &[(&str, &[&str])] = &[
-    ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/mod.rs"]), // the latter for its error alone
-    ("zstd", &["src/core/storage/backend/compression.rs"]),
+    ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/error.rs"]),
+    ("zstd", &["src/core/storage/backend/compression.rs", "src/core/storage/backend/dictionaries.rs"]),
     ("raft_engine", &["src/core/storage/wal/"]),
     ("quorate_core::parts", &[]),
     ("rustls", &["src/core/security/tls/"]),

@@ -76,41 +76,16 @@ pub(super) fn to_wire(mut message: Message, append_bytes_max: u64, out: &mut Vec
         let weight = (entry.data.len() + entry.context.len()).max(1) as u64;
         if may_split && bytes + weight > append_bytes_max && !head.entries.is_empty() {
             let last = head.entries.last().expect("just seen");
-            let next = wire::Message { index: last.index, log_term: last.term, entries: Vec::new(), ..head.clone_head() };
-            out.push(std::mem::replace(&mut head, next));
+            let next_start = (last.index, last.term);
+            let entries = std::mem::take(&mut head.entries);
+            out.push(wire::Message { entries, ..head.clone() });
+            (head.index, head.log_term) = next_start;
             bytes = 0;
         }
         bytes += weight;
         head.entries.push(wire_entry(entry));
     }
     out.push(head);
-}
-
-trait CloneHead {
-    fn clone_head(&self) -> Self;
-}
-
-impl CloneHead for wire::Message {
-    /// Copies everything but the entries.
-    fn clone_head(&self) -> Self {
-        Self {
-            r#type: self.r#type,
-            to: self.to,
-            from: self.from,
-            term: self.term,
-            log_term: self.log_term,
-            index: self.index,
-            entries: Vec::new(),
-            commit: self.commit,
-            commit_term: self.commit_term,
-            request_snapshot: self.request_snapshot,
-            reject: self.reject,
-            reject_hint: self.reject_hint,
-            context: self.context.clone(),
-            priority: self.priority,
-            snapshot: self.snapshot.clone(),
-        }
-    }
 }
 
 /// Validates and converts a message that was received by member `me`.

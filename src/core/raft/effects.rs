@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::{Committed, LogPoint, LogWrite};
+use super::{LogPoint, LogWrite};
 
 /// Work for the caller. The parts are independent of each other, except where a field says
 /// otherwise.
@@ -36,6 +37,24 @@ impl Effects {
             && self.reads.is_empty()
             && self.leadership.is_none()
     }
+}
+
+/// A committed log entry for the state machine.
+#[derive(Clone, Debug)]
+pub struct Committed {
+    pub index: u64,
+    pub term: u64,
+    pub kind: EntryKind,
+    /// The bytes of the proposal. Empty for the first entry of a new leader's term.
+    pub data: Bytes,
+}
+
+/// The kind of a committed entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    Proposal,
+    /// A membership change. `data` is the context that was given when it was proposed.
+    ConfChange,
 }
 
 /// A finished read-index round: a quorum has confirmed the leader, which makes a read linearizable

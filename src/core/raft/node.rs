@@ -12,6 +12,7 @@
 //! durable.
 
 mod followers;
+mod probes;
 mod retention;
 
 use std::{
@@ -26,7 +27,7 @@ use raft::{
     eraftpb::{Entry, EntryType, Message, MessageType},
 };
 
-use self::followers::Probes;
+use self::probes::Probes;
 use super::{
     AppliedState, Committed, Configuration, EntryKind, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, ProposeError, ReadReady, Status, conf_change, convert,

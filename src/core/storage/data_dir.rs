@@ -13,13 +13,14 @@
 //! ```
 
 mod directories;
+mod filling;
 pub mod notes;
 pub mod unchanged;
 
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::{ffi::OsStrExt, fs::DirBuilderExt},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -218,43 +219,6 @@ impl DataDir {
     /// Measures the disks of the state and of the log, and returns the one with less usable space.
     pub fn disk_space(&self) -> Option<DiskSpace> {
         [&self.state(), &self.log].into_iter().filter_map(|path| DiskSpace::of(path)).min_by_key(|disk| disk.usable(0))
-    }
-
-    /// Marks the directory as being filled, and removes the files of an interrupted earlier
-    /// attempt. Until an identity is written, no server uses the directory.
-    ///
-    /// # Errors
-    /// [`DataDirError::NotEmpty`] if the directory or the log's directory contains other files.
-    pub fn begin_filling(&self) -> Result<(), DataDirError> {
-        let not_empty = |path: &Path| DataDirError::NotEmpty { path: path.display().to_string() };
-        if !is_unfinished(&self.root) && !unchanged::is_vacant(&self.root)? {
-            return Err(not_empty(&self.root));
-        }
-        // The log may be in any directory. Its files are removed only if the earlier attempt has
-        // recorded the same log directory.
-        let place = self.log.as_os_str().as_bytes();
-        let ours = fs::read(self.root.join(UNFINISHED)).is_ok_and(|recorded| recorded == place);
-        if !ours && !files_in(&self.log)?.is_empty() {
-            return Err(not_empty(&self.log));
-        }
-        replace_file(&self.root, UNFINISHED, place)?;
-        for folder in [self.state(), self.log.clone()] {
-            for path in files_in(&folder)? {
-                fs::remove_file(&path).map_err(io_error(&path))?;
-            }
-        }
-        *self.newest.lock() = 0;
-        Ok(())
-    }
-
-    /// Removes the mark of [`Self::begin_filling`]. Call it after the identity was written. From
-    /// then on the mark is ignored, so a failure does no harm.
-    pub fn end_filling(&self) -> Result<(), DataDirError> {
-        let path = self.root.join(UNFINISHED);
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_error(&path)(error)),
-            _ => sync_dir(&self.root),
-        }
     }
 
     /// The error for a directory that was used but has no identity.

@@ -3,23 +3,21 @@
 //! A slice starts at the next revision of some watcher, and serves all watchers whose next revision
 //! lies in it. So a thousand clients that reconnect after a restart read history together.
 //!
-//! Every second slice starts at the watcher that is furthest behind. The slices between serve the
-//! other watchers in turn ([`ReadOrder`]), so that a watcher with a long history delays no other.
-//!
 //! A slice is sorted by key once, so that each watcher finds its changes without a search through
 //! all of them. Watchers with the same keys, format and next revision share the encoded events.
 
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{ops::Range, sync::Arc};
 
 use bytes::BytesMut;
 
 use super::{
-    Change, Events, HistoryError, Notice, RevisionChanges, WatchFault, WatchHub,
+    Events, HistoryError, Notice, WatchFault, WatchHub,
     encode::append_event,
     group::GroupId,
     ranges::Keys,
     watcher::{EventFormat, State},
 };
+use quorate_state::mvcc::{Change, RevisionChanges};
 
 /// A slice ends after about this many bytes of records. A larger revision is still read whole.
 const SLICE_BYTES: usize = 512 * 1024;
@@ -32,34 +30,6 @@ const SLICE_WATCHERS: usize = 4096;
 const SLICE_EVENTS: usize = 20_000;
 /// After this many encoded bytes, a slice encodes no further [`Share`].
 const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
-
-/// Decides which watcher reads history next.
-#[derive(Debug, Default)]
-pub(super) struct ReadOrder {
-    /// Whether the next slice is for the other watchers, not for the one that is furthest behind.
-    is_for_others: bool,
-    /// The revision after the last slice for the watcher that is furthest behind.
-    furthest: i64,
-    /// The revision after the last slice for the other watchers.
-    others: i64,
-}
-
-impl ReadOrder {
-    /// Returns where the next slice starts, which is the next revision of some watcher.
-    fn next(&self, behind: &BTreeSet<(i64, usize)>) -> Option<i64> {
-        let after = |revision: i64| behind.range((revision.saturating_add(1), 0)..).next();
-        let in_turn = || after(self.others.max(self.furthest)).or_else(|| after(self.furthest));
-        let next = if self.is_for_others { in_turn() } else { None };
-        next.or_else(|| behind.first()).map(|&(from, _)| from)
-    }
-
-    /// Records a slice that ended before `to`.
-    fn served(&mut self, to: i64) {
-        let turn = if self.is_for_others { &mut self.others } else { &mut self.furthest };
-        *turn = to;
-        self.is_for_others = !self.is_for_others;
-    }
-}
 
 impl WatchHub {
     /// Whether [`Self::catch_up`] has work.

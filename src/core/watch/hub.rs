@@ -8,16 +8,14 @@ use std::{
 use slab::Slab;
 
 use super::{
-    Delivery, History, Interest, Notice, Outlet, Rejection, RevisionChanges, WatchFault, WatchSpec,
-    catch_up::ReadOrder,
+    Delivery, History, Interest, Notice, Outlet, Rejection, StreamId, WatchFault, WatchSpec,
     encode::RevisionEvents,
     group::{GroupId, Groups},
     ranges::Keys,
+    read_order::ReadOrder,
     watcher::{EventFormat, State, Watcher},
 };
-
-/// Identifies a stream. Ids are not reused.
-pub(crate) type StreamId = u64;
+use quorate_state::mvcc::RevisionChanges;
 
 /// Progress requests of one stream that may wait for the hub to reach a revision. More are dropped.
 const WAITING_PROGRESS_MAX: usize = 128;

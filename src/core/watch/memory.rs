@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue};
 
-use super::{Change, ChangeKind, Delivery, Full, History, HistoryError, Notice, Outlet, RevisionChanges};
+use super::{Delivery, Full, History, HistoryError, Notice, Outlet};
+use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 /// A history in memory.
 #[derive(Default)]

@@ -11,9 +11,10 @@ use quorate_proto::{
 };
 
 use super::{
-    ChangeKind, Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
+    Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
     memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
+use quorate_state::mvcc::ChangeKind;
 use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
 const SEEDS: u64 = 300;

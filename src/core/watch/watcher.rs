@@ -4,7 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ChangeKind, Delivery, Events, Full, Notice, Outlet, StreamId, group::GroupId};
+use super::{Delivery, Events, Full, Notice, Outlet, group::GroupId};
+use quorate_state::mvcc::ChangeKind;
+
+/// Identifies a stream. Ids are not reused.
+pub(crate) type StreamId = u64;
 
 /// A client's request for a watch, with the values of the wire format.
 #[derive(Clone, Debug, Default)]

@@ -1,5 +1,5 @@
-//! What a leader knows of its followers: their progress, who could take over leadership, and which
-//! probes were sent to them.
+//! What a leader knows of its followers: their progress, what to send them next, and which of them
+//! could take over leadership.
 
 use std::collections::BTreeMap;
 
@@ -17,48 +17,6 @@ const PROBE_BYTES_MAX: usize = 64 * 1024;
 /// [`Node::send_more`] sends a follower at most this many appends. They are enough to use up the
 /// bytes that one turn may read from the log store (see `raft_storage.rs`).
 const APPENDS_PER_TURN: usize = 3;
-
-/// Probes that were sent to followers, and when they may be repeated.
-///
-/// The `raft` crate sends one probe at a time, and repeats it with each heartbeat response. On a
-/// slow connection heartbeats overtake appends, so copies of one probe would fill the connection.
-/// So a probe is repeated after an election timeout, and then after twice as long each time. A
-/// response or a lost connection ends the wait.
-#[derive(Default)]
-pub(super) struct Probes {
-    /// The current time in ticks.
-    now: u64,
-    sent: BTreeMap<u64, Probe>,
-}
-
-struct Probe {
-    /// The term of the probe, and the index before its first entry.
-    position: (u64, u64),
-    repeat_at: u64,
-    wait: u64,
-}
-
-impl Probes {
-    pub(crate) fn tick(&mut self) {
-        self.now += 1;
-    }
-
-    /// Forgets the probe to this member: it has responded, or the connection was lost.
-    pub(crate) fn clear(&mut self, member: u64) {
-        self.sent.remove(&member);
-    }
-
-    /// Whether a probe that starts after this position may be sent now.
-    fn may_send(&mut self, member: u64, position: (u64, u64), election_ticks: u64) -> bool {
-        let wait = match self.sent.get(&member) {
-            Some(probe) if probe.position == position && self.now < probe.repeat_at => return false,
-            Some(probe) if probe.position == position => 2 * probe.wait,
-            _ => election_ticks,
-        };
-        self.sent.insert(member, Probe { position, repeat_at: self.now + wait, wait });
-        true
-    }
-}
 
 impl Node {
     /// Removes probes that were sent recently, and shortens the others.
@@ -130,28 +88,5 @@ impl Node {
     pub fn successor_of_stalled_leader(&self, stalled: u64) -> Option<u64> {
         let target = self.transfer_target()?;
         (self.raw.raft.prs().get(target)?.matched >= stalled).then_some(target)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_probe_is_repeated_at_growing_intervals_until_a_response() {
-        let mut probes = Probes::default();
-        let mut sent = Vec::new();
-        for now in 0..100 {
-            if probes.may_send(2, (3, 7), 10) {
-                sent.push(now);
-            }
-            probes.tick();
-        }
-        assert_eq!(sent, [0, 10, 30, 70]);
-        assert!(probes.may_send(2, (3, 8), 10), "another one");
-        assert!(probes.may_send(3, (3, 8), 10), "another member");
-        assert!(!probes.may_send(2, (3, 8), 10));
-        probes.clear(2);
-        assert!(probes.may_send(2, (3, 8), 10));
     }
 }

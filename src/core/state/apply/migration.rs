@@ -17,7 +17,6 @@
 
 use std::collections::HashSet;
 
-use prost::Message;
 use quorate_proto::migration::{Begin, Kept, Leases, Open, Position, Record, Records, State, Step, Users, step::Action};
 
 use super::{
@@ -26,13 +25,11 @@ use super::{
         refusal::{MigrationRefusal, Refusal},
     },
     command::Command,
+    migration_state::Migration,
     outcome::Effect,
     shared_state::SharedState,
 };
-use quorate_storage::{
-    backend::{BackendError, DurableRead, Generation, Result, Table, table::meta},
-    revision::Revision,
-};
+use quorate_storage::{backend::Result, revision::Revision};
 
 /// The freezes of at most this many sessions are remembered. The oldest ones are forgotten first.
 const FREEZES_MAX: usize = 1000;
@@ -41,45 +38,7 @@ const REVISION_MAX: Revision = Revision::new(1 << 62, 1 << 30);
 /// The position before the first record. An empty cluster is at revision 1.
 const NOTHING: Position = Position { main: 1, sub: 0 };
 
-/// The state of the migration, if there is or was one.
-#[derive(Debug, Default)]
-pub struct Migration {
-    state: State,
-}
-
 type Verdict<T> = std::result::Result<T, Refusal>;
-
-impl Migration {
-    /// Loads the state from the disk.
-    pub fn load(disk: &dyn DurableRead) -> Result<Self> {
-        let Some(bytes) = disk.get(Table::Meta, meta::MIGRATION)? else { return Ok(Self::default()) };
-        let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: meta::MIGRATION.to_vec() };
-        Ok(Self { state: State::decode(bytes).map_err(damaged)? })
-    }
-
-    /// Whether this cluster receives data, and so refuses changes by clients.
-    pub fn is_receiving(&self) -> bool {
-        self.state.source != 0 && !self.state.open
-    }
-
-    /// Whether the step was sent again, because its response was lost or late.
-    fn has_done(&self, step: &Step) -> bool {
-        step.session != 0 && step.session == self.state.session && (1..=self.state.steps).contains(&step.number)
-    }
-
-    fn received(&self) -> Revision {
-        let Position { main, sub } = self.state.received.unwrap_or_default();
-        Revision::new(main, sub)
-    }
-
-    fn set_received(&mut self, revision: Revision) {
-        self.state.received = Some(Position { main: revision.main, sub: revision.sub });
-    }
-
-    fn save(&self, out: &Generation) {
-        out.put_small(Table::Meta, meta::MIGRATION, &self.state.encode_to_vec());
-    }
-}
 
 impl SharedState {
     /// Returns the state of the migration, with the current revisions of this cluster.

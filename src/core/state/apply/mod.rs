@@ -18,6 +18,7 @@ mod command;
 mod compare;
 mod kv;
 mod migration;
+mod migration_state;
 mod outcome;
 mod reads;
 #[cfg(test)]
@@ -31,7 +32,7 @@ mod txn;
 pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied};
 pub use command::{ClusterOrigin, Command, LeaseExpiry, Proposal};
 pub use kv::range_options;
-pub use migration::Migration;
+pub use migration_state::Migration;
 pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};
 pub use reads::Reads;
 pub use shared_state::SharedState;

@@ -14,7 +14,7 @@ use super::{
         refusal::Refusal,
     },
     command::Command,
-    migration::Migration,
+    migration_state::Migration,
 };
 use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
 use quorate_storage::backend::{Backend, BackendError, Durable, Generation};

@@ -12,7 +12,7 @@ use quorate_proto::{
     },
 };
 
-use super::{super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, User};
+use super::{super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, TokenDigest, TokenIssue, TokenRenewal, User};
 use crate::key_range::KeyRange;
 use quorate_storage::backend::Generation;
 
@@ -34,41 +34,6 @@ pub enum AuthCommand {
     TokenRenew(TokenRenewal),
 }
 
-/// Issues a token for a login. The log contains only the token's digest.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct TokenIssue {
-    #[prost(string, tag = "1")]
-    pub user: String,
-    /// The SHA-256 digest of the token's letters.
-    #[prost(bytes = "bytes", tag = "2")]
-    pub digest: bytes::Bytes,
-    /// Revision of users and roles at which the password was checked. The token is refused if they
-    /// have changed since.
-    #[prost(uint64, tag = "5")]
-    pub revision: u64,
-    /// Expired tokens to delete. Earlier builds used the tags 3 and 4 for dates.
-    #[prost(message, repeated, tag = "6")]
-    pub expired: Vec<ExpiredToken>,
-}
-
-/// A token that has expired on the member that handled the login.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct ExpiredToken {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub digest: bytes::Bytes,
-    /// Index of the log entry that had last renewed it. If the token was renewed since, it has not
-    /// expired.
-    #[prost(uint64, tag = "2")]
-    pub renewed: u64,
-}
-
-/// Renews tokens that are in use.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct TokenRenewal {
-    #[prost(bytes = "bytes", repeated, tag = "1")]
-    pub digests: Vec<bytes::Bytes>,
-}
-
 type Verdict = Result<(), AuthRefusal>;
 
 impl AuthStore {
@@ -79,7 +44,7 @@ impl AuthStore {
             // Every user may log in, and members renew tokens themselves.
             AuthCommand::TokenIssue(issue) => return self.issue_token(issue, index, out),
             AuthCommand::TokenRenew(renewal) => {
-                self.renew_tokens(renewal, index, out);
+                self.tokens.renew(renewal, index, out);
                 return Ok(());
             }
             _ => self.check_root(author)?,
@@ -103,6 +68,20 @@ impl AuthStore {
         }
     }
 
+    fn issue_token(&mut self, issue: &TokenIssue, index: u64, out: &Generation) -> Verdict {
+        if !self.is_enabled() {
+            return Err(AuthRefusal::NotEnabled);
+        }
+        // The password may have changed, or the user may have been deleted, since the password was
+        // checked.
+        if issue.revision != self.revision() {
+            return Err(AuthRefusal::OldRevision);
+        }
+        let Ok(digest) = TokenDigest::try_from(issue.digest.as_ref()) else { return Err(AuthRefusal::AuthFailed) };
+        self.tokens.issue(digest, issue, index, out);
+        Ok(())
+    }
+
     fn enable(&mut self, out: &Generation) -> Verdict {
         if self.is_enabled() {
             return Ok(());
@@ -122,7 +101,7 @@ impl AuthStore {
             if self.user(GUEST).is_some() {
                 self.remove_user(GUEST, out);
             }
-            self.remove_all_tokens(out);
+            self.tokens.delete_all(out);
             self.increment_revision(out);
         }
     }
@@ -149,7 +128,7 @@ impl AuthStore {
             return Err(AuthRefusal::UserNotFound);
         }
         self.remove_user(name, out);
-        self.remove_tokens_of(name, out);
+        self.tokens.delete_of_user(name, out);
         self.increment_revision(out);
         Ok(())
     }
@@ -159,7 +138,7 @@ impl AuthStore {
         let password = if user.has_no_password() { Vec::new() } else { hash_of(&request.hashed_password)? };
         let changed = User::new(&request.name, password, user.roles().to_vec(), user.options());
         self.set_user(changed, out);
-        self.remove_tokens_of(&request.name, out);
+        self.tokens.delete_of_user(&request.name, out);
         self.increment_revision(out);
         Ok(())
     }

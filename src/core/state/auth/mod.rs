@@ -17,21 +17,16 @@ mod access;
 mod change;
 mod intervals;
 mod rows;
+mod shared;
 mod store;
 #[cfg(test)]
 mod tests;
 mod tokens;
 
 pub use access::Author;
-pub use change::{AuthCommand, ExpiredToken, TokenIssue, TokenRenewal};
+pub use change::AuthCommand;
 pub(crate) use rows::row_key;
-pub(crate) use store::SharedAuth;
-pub use store::{AuthStore, User};
+pub(crate) use shared::SharedAuth;
+pub use store::{AuthStore, GUEST, ROOT, User};
 pub(crate) use tokens::Tokens;
-pub use tokens::{Token, TokenDigest};
-
-/// The name of the user, and of the role, that has all permissions.
-pub const ROOT: &str = "root";
-/// The user and the role for v2 requests without credentials. It is not named `guest`, because a role of
-/// this name may exist for other reasons.
-pub const GUEST: &str = "v2-guest";
+pub use tokens::{ExpiredToken, Token, TokenDigest, TokenIssue, TokenRenewal};

@@ -1,14 +1,7 @@
 //! Stores users and roles, and the permissions that a user has through its roles.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        OnceLock,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-};
+use std::{collections::BTreeMap, sync::OnceLock};
 
-use parking_lot::{RwLock, RwLockReadGuard};
 use prost::Message;
 use quorate_proto::{
     authpb::{self, Role, UserAddOptions, permission::Type},
@@ -16,14 +9,18 @@ use quorate_proto::{
 };
 
 use super::{
-    super::refusal::AuthRefusal,
-    AuthCommand, Author, Tokens,
+    Tokens,
     intervals::Intervals,
     rows::{damaged, row_key},
 };
 use crate::key_range::KeyRange;
 use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::meta};
 
+/// The name of the user, and of the role, that has all permissions.
+pub const ROOT: &str = "root";
+/// The user and the role for v2 requests without credentials. It is not named `guest`, because a role of
+/// this name may exist for other reasons.
+pub const GUEST: &str = "v2-guest";
 /// The revision of users and roles before any change.
 const FIRST_REVISION: u64 = 1;
 
@@ -229,14 +226,14 @@ impl AuthStore {
     }
 
     /// Replaces users and roles. Users keep their tokens if their password stays the same.
-    fn receive(&mut self, received: &Users, out: &Generation) -> bool {
+    pub(super) fn receive(&mut self, received: &Users, out: &Generation) -> bool {
         let users: Option<Vec<User>> = received.users.iter().map(|user| User::decode(user)).collect();
         let roles: Option<Vec<Role>> = received.roles.iter().map(|role| Role::decode(role.clone()).ok()).collect();
         let (Some(users), Some(roles)) = (users, roles) else { return false };
         for (name, before) in std::mem::take(&mut self.users) {
             out.delete_small(Table::User, &row_key(&name));
             if !users.iter().any(|user| user.name == name && user.stored.password == before.stored.password) {
-                self.remove_tokens_of(&name, out);
+                self.tokens.delete_of_user(&name, out);
             }
         }
         for name in std::mem::take(&mut self.roles).into_keys() {
@@ -246,7 +243,7 @@ impl AuthStore {
         roles.into_iter().for_each(|role| self.set_role(role, out));
         self.set_enabled(received.enabled, out);
         if !received.enabled {
-            self.remove_all_tokens(out);
+            self.tokens.delete_all(out);
         }
         self.revision = received.revision.max(FIRST_REVISION);
         out.put_small(Table::Meta, meta::AUTH_REVISION, &self.revision.to_le_bytes());
@@ -257,69 +254,5 @@ impl AuthStore {
         for user in self.users.values_mut().filter(|user| user.has_role(role)) {
             user.granted = OnceLock::new();
         }
-    }
-}
-
-/// The store, shared by apply and requests. Whether authentication is enabled can be read without a
-/// lock.
-#[derive(Debug, Default)]
-pub struct SharedAuth {
-    enabled: AtomicBool,
-    revision: AtomicU64,
-    store: RwLock<AuthStore>,
-}
-
-impl SharedAuth {
-    pub fn new(store: AuthStore) -> Self {
-        let (enabled, revision) = (AtomicBool::new(store.enabled), AtomicU64::new(store.revision));
-        Self { enabled, revision, store: RwLock::new(store) }
-    }
-
-    pub fn is_enabled(&self) -> bool {
-        self.enabled.load(Ordering::SeqCst)
-    }
-
-    /// Incremented with each change of users and roles.
-    pub fn revision(&self) -> u64 {
-        self.revision.load(Ordering::SeqCst)
-    }
-
-    pub fn read(&self) -> RwLockReadGuard<'_, AuthStore> {
-        self.store.read()
-    }
-
-    /// Replaces the store by that of a received snapshot.
-    pub fn replace(&self, store: AuthStore) {
-        let mut own = self.store.write();
-        *own = store;
-        self.publish(&own);
-    }
-
-    /// Applies a change. See [`AuthStore::apply`].
-    pub fn apply(
-        &self,
-        command: &AuthCommand,
-        author: &Author,
-        index: u64,
-        out: &Generation,
-    ) -> std::result::Result<(), AuthRefusal> {
-        let mut own = self.store.write();
-        let verdict = own.apply(command, author, index, out);
-        self.publish(&own);
-        verdict
-    }
-
-    /// Replaces users and roles by those of another cluster. `false` if they are malformed; nothing
-    /// has changed then.
-    pub fn receive(&self, users: &Users, out: &Generation) -> bool {
-        let mut own = self.store.write();
-        let is_valid = own.receive(users, out);
-        self.publish(&own);
-        is_valid
-    }
-
-    fn publish(&self, store: &AuthStore) {
-        self.revision.store(store.revision, Ordering::SeqCst);
-        self.enabled.store(store.enabled, Ordering::SeqCst);
     }
 }

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bytes::Bytes;
 
-use super::{super::refusal::AuthRefusal, AuthStore, ExpiredToken, TokenIssue, TokenRenewal, rows::damaged};
+use super::rows::damaged;
 use quorate_storage::backend::{DurableRead, Generation, Result, Table};
 
 /// Limit of tokens of one user.
@@ -34,6 +34,41 @@ const INDEX_MAX: u64 = 1 << 40;
 
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
+
+/// Issues a token for a login. The log contains only the token's digest.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct TokenIssue {
+    #[prost(string, tag = "1")]
+    pub user: String,
+    /// The SHA-256 digest of the token's letters.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub digest: Bytes,
+    /// Revision of users and roles at which the password was checked. The token is refused if they
+    /// have changed since.
+    #[prost(uint64, tag = "5")]
+    pub revision: u64,
+    /// Expired tokens to delete. Earlier builds used the tags 3 and 4 for dates.
+    #[prost(message, repeated, tag = "6")]
+    pub expired: Vec<ExpiredToken>,
+}
+
+/// A token that has expired on the member that handled the login.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct ExpiredToken {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub digest: Bytes,
+    /// Index of the log entry that had last renewed it. If the token was renewed since, it has not
+    /// expired.
+    #[prost(uint64, tag = "2")]
+    pub renewed: u64,
+}
+
+/// Renews tokens that are in use.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct TokenRenewal {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub digests: Vec<Bytes>,
+}
 
 /// What a member stores about a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,6 +129,53 @@ impl Tokens {
         self.by_digest.is_empty()
     }
 
+    /// Adds the token of a login, and deletes the expired tokens that the login names.
+    pub(super) fn issue(&mut self, digest: TokenDigest, issue: &TokenIssue, index: u64, out: &Generation) {
+        for over in issue.expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
+            let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else { continue };
+            if self.get(&digest).is_some_and(|token| token.renewed == over.renewed) {
+                self.delete(&digest, out);
+            }
+        }
+        if let Some(gone) = self.token_to_replace(&issue.user) {
+            self.delete(&gone, out);
+        }
+        let token = Token { user: issue.user.clone(), index, renewed: index };
+        write(&digest, &token, out);
+        self.insert(digest, token);
+    }
+
+    /// Renews those tokens that still exist.
+    pub(super) fn renew(&mut self, renewal: &TokenRenewal, index: u64, out: &Generation) {
+        for digest in &renewal.digests {
+            let Ok(digest) = TokenDigest::try_from(digest.as_ref()) else { continue };
+            let Some(token) = self.get(&digest) else { continue };
+            let renewed = Token { renewed: index, ..token.clone() };
+            write(&digest, &renewed, out);
+            self.insert(digest, renewed);
+        }
+    }
+
+    pub(super) fn delete_of_user(&mut self, user: &str, out: &Generation) {
+        let own: Vec<TokenDigest> = self.by_user.get(user).into_iter().flatten().map(|(_, digest)| *digest).collect();
+        for digest in own {
+            self.delete(&digest, out);
+        }
+    }
+
+    pub(super) fn delete_all(&mut self, out: &Generation) {
+        for digest in self.by_digest.keys() {
+            out.delete_small(Table::Token, digest);
+        }
+        *self = Self::default();
+    }
+
+    fn delete(&mut self, digest: &TokenDigest, out: &Generation) {
+        if self.remove(digest).is_some() {
+            out.delete_small(Table::Token, digest);
+        }
+    }
+
     fn insert(&mut self, digest: TokenDigest, token: Token) {
         self.remove(&digest);
         self.by_age.insert((token.renewed, digest));
@@ -119,69 +201,6 @@ impl Tokens {
         let own = self.by_user.get(user).filter(|own| own.len() >= TOKENS_OF_USER_MAX);
         let full = own.or_else(|| (self.len() >= TOKENS_MAX).then_some(&self.by_age));
         full.and_then(|ages| ages.first()).map(|(_, digest)| *digest)
-    }
-}
-
-impl AuthStore {
-    pub(super) fn issue_token(
-        &mut self,
-        issue: &TokenIssue,
-        index: u64,
-        out: &Generation,
-    ) -> std::result::Result<(), AuthRefusal> {
-        if !self.is_enabled() {
-            return Err(AuthRefusal::NotEnabled);
-        }
-        // The password may have changed, or the user may have been deleted, since the password was
-        // checked.
-        if issue.revision != self.revision() {
-            return Err(AuthRefusal::OldRevision);
-        }
-        let Ok(digest) = TokenDigest::try_from(issue.digest.as_ref()) else { return Err(AuthRefusal::AuthFailed) };
-        for over in issue.expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
-            let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else { continue };
-            if self.tokens.get(&digest).is_some_and(|token| token.renewed == over.renewed) {
-                self.remove_token(&digest, out);
-            }
-        }
-        if let Some(gone) = self.tokens.token_to_replace(&issue.user) {
-            self.remove_token(&gone, out);
-        }
-        let token = Token { user: issue.user.clone(), index, renewed: index };
-        write(&digest, &token, out);
-        self.tokens.insert(digest, token);
-        Ok(())
-    }
-
-    /// Renews those tokens that still exist.
-    pub(super) fn renew_tokens(&mut self, renewal: &TokenRenewal, index: u64, out: &Generation) {
-        for digest in &renewal.digests {
-            let Ok(digest) = TokenDigest::try_from(digest.as_ref()) else { continue };
-            let Some(token) = self.tokens.get(&digest) else { continue };
-            let renewed = Token { renewed: index, ..token.clone() };
-            write(&digest, &renewed, out);
-            self.tokens.insert(digest, renewed);
-        }
-    }
-
-    pub(super) fn remove_tokens_of(&mut self, user: &str, out: &Generation) {
-        let own: Vec<TokenDigest> = self.tokens.by_user.get(user).into_iter().flatten().map(|(_, digest)| *digest).collect();
-        for digest in own {
-            self.remove_token(&digest, out);
-        }
-    }
-
-    pub(super) fn remove_all_tokens(&mut self, out: &Generation) {
-        for digest in self.tokens.by_digest.keys() {
-            out.delete_small(Table::Token, digest);
-        }
-        self.tokens = Tokens::default();
-    }
-
-    fn remove_token(&mut self, digest: &TokenDigest, out: &Generation) {
-        if self.tokens.remove(digest).is_some() {
-            out.delete_small(Table::Token, digest);
-        }
     }
 }
 

@@ -19,8 +19,11 @@ use super::{
         membership::{Member, Membership},
         mvcc::StoredRevisions,
     },
-    ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
-    MEMBERS, MEMBERS_REMOVED, META, Result, SCHEDULED_COMPACTION,
+    buckets::{
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
+        MEMBERS, MEMBERS_REMOVED, META, SCHEDULED_COMPACTION,
+    },
+    error::Result,
 };
 use quorate_raft::{AppliedState, Configuration};
 use quorate_storage::{

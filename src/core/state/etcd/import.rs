@@ -18,8 +18,11 @@ use super::{
         alarm::{self, AlarmKind},
         auth::row_key,
     },
-    ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, EtcdFileError, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
-    META, Result, SCHEDULED_COMPACTION, damaged,
+    buckets::{
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, META,
+        SCHEDULED_COMPACTION,
+    },
+    error::{EtcdFileError, Result, damaged},
 };
 use quorate_storage::{
     backend::{

@@ -10,11 +10,11 @@ use prost::Message;
 
 use super::{
     super::mvcc::key_in,
-    EtcdFileError, KEY, LEASE, LeaseRow, META, Result, damaged,
+    buckets::{KEY, LEASE, LeaseRow, META},
+    error::{EtcdFileError, Result, damaged},
     import::{compact_revision, parse_record},
 };
-use crate::membership::CLUSTER_VERSION;
-use crate::membership::compare_versions;
+use crate::membership::{CLUSTER_VERSION, compare_versions};
 use quorate_storage::{
     bbolt::{Cursor, Database, ReadAt},
     revision::Revision,

@@ -9,6 +9,7 @@
 //!   unreadable from then on. A sweep ([`plan_sweep`]) deletes them from disk later.
 //! - **Hash.** [`hash_kv`] compares the history of members.
 
+mod admission;
 mod compact;
 mod event;
 mod flush;
@@ -25,15 +26,14 @@ mod usage;
 mod view;
 mod write_txn;
 
+pub use admission::{Admission, ResultSize};
 pub use compact::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, SweptRow, plan_sweep};
 pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
 pub use hash::{KvHash, hash_changes, hash_changes_in, hash_kv, hash_state, hash_view};
 pub use kv_list::{KVS_FIELD, KvList};
 pub(crate) use range::SortBy;
-pub use range::{
-    Admission, RangeBudget, RangeOptions, RangeResult, ResultSize, fits_in_budget, run_range, run_range_if, run_range_within,
-};
+pub use range::{RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_range, run_range_if, run_range_within};
 pub(crate) use received::ReceivedRecord;
 pub use record::{decode_record, key_in, value_of};
 pub use scan::Scan;

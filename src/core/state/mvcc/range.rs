@@ -4,6 +4,7 @@ use bytes::Bytes;
 use quorate_proto::mvccpb::KeyValue;
 
 use super::{
+    admission::{Admission, Admit, ResultSize},
     kv_list::KvList,
     record::{decode_record, value_of, without_value},
     view::{Found, Records, View},
@@ -117,31 +118,6 @@ pub struct RangeResult {
     /// Number of keys in the range, regardless of limit and filters.
     pub count: i64,
 }
-
-/// What is known about the size of a result while it is read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ResultSize {
-    /// The range has at least 10,000 keys. The size in bytes is not known yet.
-    ManyKeys,
-    AtLeast(usize),
-    /// All records are found, and take this many bytes in the response. They are copied next.
-    Exactly(usize),
-}
-
-/// The caller's decision on a result that is being read. It lets the server limit its memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
-    Admitted,
-    /// The records are not copied; the caller reads them in parts with [`View::copy_records`]. This
-    /// is possible only after [`ResultSize::Exactly`], and for a result with values.
-    InParts,
-    /// The read ends without a result.
-    Refused,
-}
-
-/// A callback that learns the size of a result as it grows. It decides whether the read continues,
-/// ends without a result, or returns only the revisions of the records.
-pub(crate) type Admit<'a> = dyn FnMut(ResultSize) -> Admission + 'a;
 
 /// A range reports [`ResultSize::ManyKeys`] after this many keys, a few milliseconds of reading.
 const MANY_KEYS: i64 = 10_000;

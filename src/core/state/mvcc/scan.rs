@@ -40,13 +40,22 @@ enum Source<'a> {
     Disk(DiskKeys<'a>),
 }
 
-impl<'a> Scan<'a> {
-    pub(super) fn new(view: &'a View, range: &KeyRange, steps_max: usize) -> Result<Self> {
-        let mut scan = Self { view, range: range.clone(), sources: Vec::new(), steps_left: steps_max };
+impl View {
+    /// Returns a scan over the keys of `range` with their newest versions, in key order and without
+    /// deleted keys.
+    pub fn scan(&self, range: &KeyRange) -> Result<Scan<'_>> {
+        self.scan_within(range, usize::MAX)
+    }
+
+    /// Like [`Self::scan`], but stops after `steps_max` versions. See [`Scan::steps_left`].
+    pub(crate) fn scan_within(&self, range: &KeyRange, steps_max: usize) -> Result<Scan<'_>> {
+        let mut scan = Scan { view: self, range: range.clone(), sources: Vec::new(), steps_left: steps_max };
         scan.open()?;
         Ok(scan)
     }
+}
 
+impl Scan<'_> {
     /// Moves every source to the start of the range.
     fn open(&mut self) -> Result<()> {
         self.sources.clear();

@@ -14,6 +14,7 @@ use super::{
     record::{decode_record, delete_event_record},
     view::View,
 };
+use crate::key_range::KeyRange;
 use quorate_storage::{
     backend::{Backend, BackendError, Durable, DurableRead, Result, Table, table::meta},
     revision::Revision,
@@ -47,7 +48,7 @@ pub struct MvccStore {
     between: Mutex<()>,
     /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
     kept_deletes: Mutex<(i64, usize)>,
-    pub(super) key_count: Mutex<KeyCount>,
+    key_count: Mutex<KeyCount>,
 }
 
 impl MvccStore {
@@ -94,8 +95,38 @@ impl MvccStore {
     }
 
     /// Makes revisions up to `main` readable.
-    pub(super) fn publish(&self, main: i64) {
+    fn publish(&self, main: i64) {
         self.current.store(main, Ordering::SeqCst);
+    }
+
+    /// Returns the number of keys. It may read the whole index; `None` if a compaction interrupts.
+    pub fn count_keys(&self) -> Result<Option<i64>> {
+        let before = self.key_count.lock().at(self.current_revision());
+        if let Some(counted) = before.counted {
+            return Ok(Some(counted + before.added));
+        }
+        let zero = Bytes::from_static(&[0]);
+        let read = self.read_at(before.to, |view| {
+            let (mut scan, mut keys) = (view.scan(&KeyRange::new(&zero, &zero))?, 0);
+            while scan.next_key(view.upper())?.is_some() {
+                keys += 1;
+            }
+            Ok(keys)
+        })?;
+        let Ok((keys, _)) = read else { return Ok(None) };
+        let mut count = self.key_count.lock();
+        if count.from == before.from {
+            count.counted = Some(keys - before.added);
+        }
+        Ok(Some(keys))
+    }
+
+    /// Makes revision `main` readable, and records that it changed the number of keys by `added`.
+    pub(super) fn publish_write(&self, main: i64, added: i64) {
+        let mut count = self.key_count.lock();
+        let before = count.at(main - 1);
+        *count = KeyCount { to: main, added: before.added + added, ..before };
+        self.publish(main);
     }
 
     /// Raises the compact revision and then the current one, so that a reader that began below the

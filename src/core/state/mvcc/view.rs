@@ -6,13 +6,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::{
+    admission::{Admission, Admit, ResultSize},
     gaps::Gaps,
     kv_list::KvList,
-    range::{Admission, Admit, ResultSize},
     record::value_of,
-    scan::Scan,
 };
-use crate::key_range::KeyRange;
 use quorate_storage::{
     backend::{BackendError, DurableRead, Generation, Result, State, Table, Version, table, unpack_record, unpacked_len},
     revision::Revision,
@@ -249,17 +247,6 @@ impl View {
             list.push(&self.unpack(*revision, record)?);
         }
         Ok(list)
-    }
-
-    /// Returns a scan over the keys of `range` with their newest versions, in key order and without
-    /// deleted keys.
-    pub fn scan(&self, range: &KeyRange) -> Result<Scan<'_>> {
-        self.scan_within(range, usize::MAX)
-    }
-
-    /// Like [`Self::scan`], but stops after `steps_max` versions. See [`Scan::steps_left`].
-    pub(crate) fn scan_within(&self, range: &KeyRange, steps_max: usize) -> Result<Scan<'_>> {
-        Scan::new(self, range, steps_max)
     }
 
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns

@@ -34,10 +34,6 @@ const TRAINING_BYTES: usize = 1024 * 1024;
 /// Each training makes sampling rarer, down to one in this many records.
 const SAMPLE_INTERVAL_MAX: usize = 1021;
 
-/// The dictionaries of one store by their numbers, prepared at their first use.
-#[derive(Default)]
-pub struct Dictionaries(OnceLock<Box<[OnceLock<DDict<'static>>]>>);
-
 /// Returns the length of a stored record in its plain form.
 pub fn unpacked_len(stored: &[u8]) -> usize {
     split_header(stored).map_or(stored.len(), |(_, length, _)| length)

@@ -9,6 +9,7 @@
 //! - If the disk fails to deliver a mapped page while the member runs, the operating system ends
 //!   the process. No wrong data is returned.
 
+mod environment;
 mod packing;
 mod read;
 mod read_ahead;
@@ -19,16 +20,17 @@ mod write;
 
 use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
-use arc_swap::ArcSwap;
-use heed::{Database, Env, EnvFlags, EnvOpenOptions, RwTxn, WithoutTls, types::Bytes as Raw};
+use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
 
-use self::{packing::Packing, read::LmdbRead, removal::GradualRemoval, write::LmdbBatch};
-use super::{
-    BackendError, Batch, DAMAGE_REMEDY, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
-    table::SECOND_RECORD_TREE,
+use self::{
+    environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
+    packing::Packing,
+    read::LmdbRead,
+    removal::GradualRemoval,
+    write::LmdbBatch,
 };
-use crate::writeback::Writeback;
+use super::{BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages, table::SECOND_RECORD_TREE};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -40,75 +42,13 @@ const READERS_MAX: u32 = 4096;
 /// four of them.
 const READER_BYTES: u64 = 64;
 
-/// With less free space than this, the disk counts as full. A flush needs more.
-const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
-
-/// A B-tree in the file. Each table has one, and [`records`] have two.
-type Tree = Database<Raw, Raw>;
 /// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
 const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota];
 
 /// An open LMDB file.
 pub struct Lmdb {
-    env: Env<WithoutTls>,
-    file: Arc<OpenFile>,
-    readers: Readers,
+    environment: Environment,
     packing: Mutex<Packing>,
-    /// Present if commits are not synced.
-    writeback: Option<Mutex<Writeback>>,
-}
-
-/// What all transactions of a file share.
-struct OpenFile {
-    /// `None` is a tree that does not exist in files of earlier versions. It is read as empty, and
-    /// created when the file is opened for writing.
-    trees: Vec<Option<Tree>>,
-    second_records: Option<Tree>,
-    page_bytes: usize,
-    dictionaries: Dictionaries,
-    /// The path of the file, for error messages.
-    place: String,
-    handle: GradualRemoval,
-}
-
-/// Tracks the open read transactions. There is one `Arc` for each commit, with the file size after
-/// it. Each read transaction holds the `Arc` of the commit that it reads.
-struct Readers {
-    newest: ArcSwap<u64>,
-    /// Earlier commits that are still being read, oldest first.
-    older: Mutex<Vec<Arc<u64>>>,
-}
-
-impl Readers {
-    fn new(env: &Env<WithoutTls>) -> Self {
-        Self { newest: ArcSwap::from_pointee(allocated(env)), older: Mutex::default() }
-    }
-
-    fn committed(&self, allocated: u64) {
-        let mut older = self.older.lock();
-        older.push(self.newest.swap(Arc::new(allocated)));
-        older.retain(|commit| Arc::strong_count(commit) > 1);
-    }
-
-    fn count(&self) -> usize {
-        let readers = |commit: &Arc<u64>| Arc::strong_count(commit) - 1;
-        self.older.lock().iter().map(readers).sum::<usize>() + readers(&self.newest.load())
-    }
-
-    /// Returns the file size at the oldest commit that is still being read. `None` if only the
-    /// newest one is.
-    fn oldest(&self) -> Option<u64> {
-        self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| **commit)
-    }
-}
-
-/// The file size according to LMDB.
-fn allocated(env: &Env<WithoutTls>) -> u64 {
-    (env.info().last_page_number as u64 + 1) * u64::from(env.stat().page_size)
-}
-
-fn fault(place: &str, operation: &'static str) -> impl Fn(heed::Error) -> BackendError {
-    move |source| BackendError::Lmdb { operation, path: place.to_owned(), source }
 }
 
 impl Lmdb {
@@ -125,7 +65,9 @@ impl Lmdb {
     /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a crash.
     /// The caller must sync it before it is put in use.
     pub fn open_unsynced(path: &Path) -> Result<Self> {
-        Ok(Self { writeback: Some(Mutex::default()), ..Self::open_for_writing(path, EnvFlags::NO_SYNC)? })
+        let mut lmdb = Self::open_for_writing(path, EnvFlags::NO_SYNC)?;
+        lmdb.environment.writeback = Some(Mutex::default());
+        Ok(lmdb)
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
@@ -148,7 +90,8 @@ impl Lmdb {
         let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, handle };
-        Ok(Self { readers: Readers::new(&env), file: Arc::new(file), packing: Mutex::default(), writeback: None, env })
+        let environment = Environment { readers: Readers::new(&env), file: Arc::new(file), writeback: None, env };
+        Ok(Self { environment, packing: Mutex::default() })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -183,13 +126,6 @@ impl Lmdb {
     }
 }
 
-fn page_error(error: pages::PageError, place: &str) -> BackendError {
-    match error {
-        pages::PageError::Damage(detail) => BackendError::DamagedFile { path: place.to_owned(), detail },
-        pages::PageError::Io(source) => BackendError::Io { path: place.to_owned(), source },
-    }
-}
-
 /// Opens the file with as much address space as the system permits.
 fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>> {
     let mut map_bytes = MAP_BYTES;
@@ -218,44 +154,13 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 impl Lmdb {
     /// Writes a synced copy without unused pages to a new file.
     pub fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let copy = self.env.copy_to_path(target, heed::CompactionOption::Enabled).map_err(fault(&self.file.place, "copy"))?;
+        let copy = self
+            .environment
+            .env
+            .copy_to_path(target, heed::CompactionOption::Enabled)
+            .map_err(fault(&self.environment.file.place, "copy"))?;
         sync(&copy, target)
     }
-
-    /// Runs a write transaction and commits it.
-    fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
-        let mut txn = self.env.write_txn().map_err(fault(&self.file.place, "write"))?;
-        let result = fill(&mut txn)
-            .and_then(|result| txn.commit().map(|()| result).map_err(fault(&self.file.place, "commit")))
-            .map_err(|error| self.explain_write_error(error))?;
-        if let Some(writeback) = &self.writeback {
-            writeback.lock().start(&self.file.handle.0);
-        }
-        self.readers.committed(allocated(&self.env));
-        Ok(result)
-    }
-
-    /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
-    /// "input/output error".
-    fn explain_write_error(&self, error: BackendError) -> BackendError {
-        let path = self.env.path();
-        let full = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
-        if full { BackendError::DiskFull { path: path.display().to_string(), reason: error.to_string() } } else { error }
-    }
-}
-
-/// Returns whether LMDB found damage in its file.
-pub(super) fn is_damage(error: &heed::Error) -> bool {
-    use heed::MdbError::{BadDbi, BadTxn, Corrupted, Incompatible, Invalid, MapResized, PageFull, PageNotFound, Panic};
-    matches!(
-        error,
-        heed::Error::Mdb(BadDbi | BadTxn | Corrupted | Incompatible | Invalid | MapResized | PageFull | PageNotFound | Panic)
-    )
-}
-
-/// The part of an error message that says what an operator can do.
-pub(super) fn remedy(error: &heed::Error) -> String {
-    if is_damage(error) { format!("; {DAMAGE_REMEDY}") } else { String::new() }
 }
 
 /// Creates LMDB's lock file in its full size and allocates disk space for it.
@@ -303,12 +208,12 @@ fn sync(file: &File, path: &Path) -> Result<()> {
 
 impl Durable for Lmdb {
     fn read(&self) -> Result<Box<dyn DurableRead>> {
-        Ok(Box::new(LmdbRead::begin(self)?))
+        Ok(Box::new(LmdbRead::begin(&self.environment)?))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let deleted = self.write(|txn| {
-            let mut batch = LmdbBatch::new(txn, &self.file)?;
+        let deleted = self.environment.write(|txn| {
+            let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
             fill(&mut batch)?;
             Ok(batch.deleted_records)
         })?;
@@ -317,34 +222,40 @@ impl Durable for Lmdb {
     }
 
     fn pack(&self, bytes: usize) -> Result<bool> {
-        self.packing.lock().step(self, bytes)
+        self.packing.lock().step(&self.environment, bytes)
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        let in_use = self.env.non_free_pages_size().map_err(fault(&self.file.place, "size"))?;
-        Ok(Sizes { allocated: allocated(&self.env), in_use })
+        let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
+        Ok(Sizes { allocated: allocated(&self.environment.env), in_use })
     }
 
     fn grown_under_reader(&self) -> u64 {
-        self.readers.oldest().map_or(0, |before| allocated(&self.env).saturating_sub(before))
+        self.environment.readers.oldest().map_or(0, |before| allocated(&self.environment.env).saturating_sub(before))
     }
 
     fn check_pages(&self) -> Result<()> {
         // The read transaction keeps pages from being reused during the check. The write
         // transaction prevents commits while the meta pages are read.
         let _reader = self.read()?;
-        let no_commits = self.env.write_txn().map_err(fault(&self.file.place, "check"))?;
-        pages::check_in_use(self.env.path(), no_commits).map_err(|error| page_error(error, &self.file.place))
+        let no_commits = self.environment.env.write_txn().map_err(fault(&self.environment.file.place, "check"))?;
+        pages::check_in_use(self.environment.env.path(), no_commits)
+            .map_err(|error| page_error(error, &self.environment.file.place))
     }
 
     fn index_bytes(&self) -> Result<u64> {
-        let Some(index) = self.file.trees[Table::Index as usize] else { return Ok(0) };
-        let index = self.env.read_txn().and_then(|txn| index.stat(&txn)).map_err(fault(&self.file.place, "size"))?;
+        let Some(index) = self.environment.file.trees[Table::Index as usize] else { return Ok(0) };
+        let index = self
+            .environment
+            .env
+            .read_txn()
+            .and_then(|txn| index.stat(&txn))
+            .map_err(fault(&self.environment.file.place, "size"))?;
         Ok(index.leaf_pages as u64 * u64::from(index.page_size))
     }
 
     fn open_readers(&self) -> usize {
-        self.readers.count()
+        self.environment.readers.count()
     }
 }
 

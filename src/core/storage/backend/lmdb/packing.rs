@@ -9,7 +9,13 @@
 //! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
 //! cost is proportional to the number of deleted records.
 
-use super::{DurableRead, Lmdb, LmdbBatch, LmdbRead, Result, Table, fault, pages, rows::CHECKSUM_BYTES};
+use super::{
+    super::{DurableRead, Result, Table, pages},
+    environment::{Environment, fault},
+    read::LmdbRead,
+    rows::CHECKSUM_BYTES,
+    write::LmdbBatch,
+};
 use crate::disk_space::DiskSpace;
 
 const DELETED_PART: usize = 10;
@@ -42,22 +48,22 @@ struct Measurement {
 
 impl Packing {
     /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
-    pub(crate) fn step(&mut self, lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
-        let disk = LmdbRead::begin(lmdb)?;
-        let trees = lmdb.file.record_trees(&disk.txn)?;
-        if trees.front.is_empty(&disk.txn).map_err(fault(&lmdb.file.place, "read"))? {
-            let size = trees.back.stat(&disk.txn).map_err(fault(&lmdb.file.place, "read"))?;
+    pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
+        let disk = LmdbRead::begin(environment)?;
+        let trees = environment.file.record_trees(&disk.txn)?;
+        if trees.front.is_empty(&disk.txn).map_err(fault(&environment.file.place, "read"))? {
+            let size = trees.back.stat(&disk.txn).map_err(fault(&environment.file.place, "read"))?;
             if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
                 *self = Self { deleted: 0, measuring: Some(Measurement::default()) };
             }
             let Some(measuring) = &mut self.measuring else { return Ok(false) };
-            let Some(saved) = measuring.step(&disk, lmdb.file.page_bytes, bytes_max)? else { return Ok(true) };
+            let Some(saved) = measuring.step(&disk, environment.file.page_bytes, bytes_max)? else { return Ok(true) };
             self.measuring = None;
             if saved <= (size.leaf_pages + size.overflow_pages) / SAVED_PART {
                 return Ok(true);
             }
         }
-        move_records(lmdb, bytes_max)
+        move_records(environment, bytes_max)
     }
 }
 
@@ -88,12 +94,12 @@ impl Measurement {
 }
 
 /// Moves about `bytes_max` bytes of records to the front tree. `false` if the disk is too full.
-fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
-    let free = DiskSpace::of(lmdb.env.path()).map_or(u64::MAX, |disk| disk.free);
-    lmdb.write(|txn| {
+fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
+    let free = DiskSpace::of(environment.env.path()).map_or(u64::MAX, |disk| disk.free);
+    environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
-        let disk = LmdbRead::begin(lmdb)?;
-        let (mut batch, mut bytes) = (LmdbBatch::new(txn, &lmdb.file)?, 0);
+        let disk = LmdbRead::begin(environment)?;
+        let (mut batch, mut bytes) = (LmdbBatch::new(txn, &environment.file)?, 0);
         for row in disk.scan_tree(Table::Record, batch.records.back, &[])? {
             let (key, value) = row?;
             if value.len() as u64 > free / 2 {
@@ -112,7 +118,10 @@ fn move_records(lmdb: &Lmdb, bytes_max: usize) -> Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{backend::Durable, memory_store::MemoryStore};
+    use crate::{
+        backend::{Durable, Lmdb},
+        memory_store::MemoryStore,
+    };
 
     #[test]
     fn packing_keeps_all_rows_beside_writes_and_restarts() {
@@ -135,9 +144,9 @@ mod tests {
                 drop(lmdb);
                 lmdb = open();
             }
-            let (found, expected) = (LmdbRead::begin(&lmdb).unwrap(), model.read().unwrap());
+            let (found, expected) = (LmdbRead::begin(&lmdb.environment).unwrap(), model.read().unwrap());
             rounds_with_two_trees +=
-                usize::from(!lmdb.file.record_trees(&found.txn).unwrap().front.is_empty(&found.txn).unwrap());
+                usize::from(!lmdb.environment.file.record_trees(&found.txn).unwrap().front.is_empty(&found.txn).unwrap());
             assert_eq!(found.last(Table::Record).unwrap(), expected.last(Table::Record).unwrap());
             for from in [0, round * 3, round * 8, u64::MAX].map(key) {
                 let [found, expected] = [&found, &*expected].map(|disk: &dyn DurableRead| {

@@ -5,11 +5,11 @@
 
 use std::{ops::Bound, ptr, sync::Arc};
 
-use heed::{RoRange, RoTxn, WithoutTls};
+use heed::{RoRange, RoTxn, WithoutTls, types::Bytes as Raw};
 
 use super::{
-    super::{Row, Rows},
-    BackendError, Dictionaries, DurableRead, Lmdb, OpenFile, Raw, Result, Table, Tree, fault, page_error, pages,
+    super::{BackendError, Dictionaries, DurableRead, Result, Row, Rows, Table, pages},
+    environment::{Environment, OpenFile, Tree, fault, page_error},
     read_ahead::ReadAhead,
     rows::{checked, checked_joined_row, checked_row},
 };
@@ -17,16 +17,16 @@ use super::{
 pub(crate) struct LmdbRead {
     pub txn: RoTxn<'static, WithoutTls>,
     file: Arc<OpenFile>,
-    /// Marks the commit as being read; see [`super::Readers`].
+    /// Marks the commit as being read; see [`super::environment::Readers`].
     _commit: Arc<u64>,
 }
 
 impl LmdbRead {
-    pub(crate) fn begin(lmdb: &Lmdb) -> Result<Self> {
+    pub(crate) fn begin(environment: &Environment) -> Result<Self> {
         // This is loaded first, so the transaction may count as older than it is, but never newer.
-        let commit = lmdb.readers.newest.load_full();
-        let txn = lmdb.env.clone().static_read_txn().map_err(fault(&lmdb.file.place, "read"))?;
-        Ok(Self { txn, file: Arc::clone(&lmdb.file), _commit: commit })
+        let commit = environment.readers.newest.load_full();
+        let txn = environment.env.clone().static_read_txn().map_err(fault(&environment.file.place, "read"))?;
+        Ok(Self { txn, file: Arc::clone(&environment.file), _commit: commit })
     }
 
     /// Returns the rows of one tree from `from` on.

@@ -9,7 +9,11 @@
 
 use heed::RoTxn;
 
-use super::{OpenFile, Result, Table, Tree, fault, rows::checked_row};
+use super::{
+    super::{Result, Table},
+    environment::{OpenFile, Tree, fault},
+    rows::checked_row,
+};
 
 #[derive(Clone, Copy)]
 pub(crate) struct RecordTrees {

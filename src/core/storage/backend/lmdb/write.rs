@@ -2,7 +2,12 @@
 
 use heed::{PutFlags, RwTxn};
 
-use super::{Batch, OpenFile, Result, Table, Tree, fault, records::RecordTrees, rows::checksum};
+use super::{
+    super::{Batch, Result, Table},
+    environment::{OpenFile, Tree, fault},
+    records::RecordTrees,
+    rows::checksum,
+};
 
 pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,

@@ -1,0 +1,64 @@
+//! The voters and learners of a cluster, and the log position at which they are in force.
+
+use super::{LogPoint, MembershipChange};
+
+/// The voters and learners of a cluster, as stored with the applied index.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Configuration {
+    pub voters: Vec<u64>,
+    pub learners: Vec<u64>,
+    pub voters_outgoing: Vec<u64>,
+    pub learners_next: Vec<u64>,
+    pub auto_leave: bool,
+}
+
+impl Configuration {
+    /// Returns the configuration after `change`, with ids in ascending order.
+    /// [`super::Node::conf_change_applied`] arrives at the same one.
+    pub fn after(&self, change: MembershipChange) -> Self {
+        let mut next = self.clone();
+        let (voter, learner) = match change {
+            MembershipChange::AddVoter(id) => (Some(id), None),
+            MembershipChange::AddLearner(id) => (None, Some(id)),
+            MembershipChange::Remove(_) => (None, None),
+        };
+        let id = change.member();
+        next.voters.retain(|&member| member != id);
+        next.learners.retain(|&member| member != id);
+        next.voters.extend(voter);
+        next.learners.extend(learner);
+        next.voters.sort_unstable();
+        next.learners.sort_unstable();
+        next
+    }
+
+    /// Whether this is the only member, learners included.
+    pub fn is_alone(&self, id: u64) -> bool {
+        self.is_sole_voter(id) && self.learners.is_empty() && self.learners_next.is_empty()
+    }
+
+    /// Whether the configuration contains this member, as a voter or as a learner.
+    pub fn has(&self, id: u64) -> bool {
+        [&self.voters, &self.learners, &self.voters_outgoing, &self.learners_next].iter().any(|ids| ids.contains(&id))
+    }
+
+    /// Whether this member is the only voter.
+    pub fn is_sole_voter(&self, id: u64) -> bool {
+        self.voters == [id] && self.voters_outgoing.is_empty()
+    }
+}
+
+/// A position in the log whose effects are durable in the backend, with its configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AppliedState {
+    pub index: u64,
+    pub term: u64,
+    pub configuration: Configuration,
+}
+
+impl AppliedState {
+    /// The position without the configuration.
+    pub fn point(&self) -> LogPoint {
+        LogPoint { index: self.index, term: self.term }
+    }
+}

@@ -1,0 +1,67 @@
+//! Shares the users and roles between the apply thread and requests.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::{RwLock, RwLockReadGuard};
+use quorate_proto::migration::Users;
+
+use super::{super::refusal::AuthRefusal, AuthCommand, AuthStore, Author};
+use quorate_storage::backend::Generation;
+
+/// The store, shared by apply and requests. Whether authentication is enabled can be read without a
+/// lock.
+#[derive(Debug, Default)]
+pub struct SharedAuth {
+    enabled: AtomicBool,
+    revision: AtomicU64,
+    store: RwLock<AuthStore>,
+}
+
+impl SharedAuth {
+    pub fn new(store: AuthStore) -> Self {
+        let (enabled, revision) = (AtomicBool::new(store.is_enabled()), AtomicU64::new(store.revision()));
+        Self { enabled, revision, store: RwLock::new(store) }
+    }
+
+    pub fn is_enabled(&self) -> bool {
+        self.enabled.load(Ordering::SeqCst)
+    }
+
+    /// Incremented with each change of users and roles.
+    pub fn revision(&self) -> u64 {
+        self.revision.load(Ordering::SeqCst)
+    }
+
+    pub fn read(&self) -> RwLockReadGuard<'_, AuthStore> {
+        self.store.read()
+    }
+
+    /// Replaces the store by that of a received snapshot.
+    pub fn replace(&self, store: AuthStore) {
+        let mut own = self.store.write();
+        *own = store;
+        self.publish(&own);
+    }
+
+    /// Applies a change. See [`AuthStore::apply`].
+    pub fn apply(&self, command: &AuthCommand, author: &Author, index: u64, out: &Generation) -> Result<(), AuthRefusal> {
+        let mut own = self.store.write();
+        let verdict = own.apply(command, author, index, out);
+        self.publish(&own);
+        verdict
+    }
+
+    /// Replaces users and roles by those of another cluster. `false` if they are malformed; nothing
+    /// has changed then.
+    pub fn receive(&self, users: &Users, out: &Generation) -> bool {
+        let mut own = self.store.write();
+        let is_valid = own.receive(users, out);
+        self.publish(&own);
+        is_valid
+    }
+
+    fn publish(&self, store: &AuthStore) {
+        self.revision.store(store.revision(), Ordering::SeqCst);
+        self.enabled.store(store.is_enabled(), Ordering::SeqCst);
+    }
+}

@@ -1,0 +1,28 @@
+//! The names of etcd's buckets and of keys in them, and the row of a lease.
+
+pub(super) const ALARM: &[u8] = b"alarm";
+pub(super) const CLUSTER: &[u8] = b"cluster";
+pub(super) const KEY: &[u8] = b"key";
+pub(super) const LEASE: &[u8] = b"lease";
+pub(super) const MEMBERS: &[u8] = b"members";
+pub(super) const MEMBERS_REMOVED: &[u8] = b"members_removed";
+pub(super) const META: &[u8] = b"meta";
+pub(super) const AUTH: &[u8] = b"auth";
+pub(super) const AUTH_USERS: &[u8] = b"authUsers";
+pub(super) const AUTH_ROLES: &[u8] = b"authRoles";
+pub(super) const AUTH_ENABLED: &[u8] = b"authEnabled";
+pub(super) const AUTH_REVISION: &[u8] = b"authRevision";
+pub(super) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
+pub(super) const FINISHED_COMPACTION: &[u8] = b"finishedCompactRev";
+
+/// An entry of the bucket `lease`.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(super) struct LeaseRow {
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    #[prost(int64, tag = "2")]
+    pub granted_secs: i64,
+    /// 0 stands for the full TTL.
+    #[prost(int64, tag = "3")]
+    pub remaining_secs: i64,
+}

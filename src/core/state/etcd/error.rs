@@ -1,0 +1,39 @@
+//! The errors of converting between our tables and etcd's database.
+
+use std::io;
+
+use crate::membership::CLUSTER_VERSION;
+use quorate_storage::{backend::BackendError, bbolt::BboltError};
+
+/// Why state could not be converted.
+#[derive(Debug, thiserror::Error)]
+pub enum EtcdFileError {
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+    #[error(transparent)]
+    File(#[from] BboltError),
+    #[error("it has no bucket {0}: it is a bbolt file, but not the database of an etcd 3 member")]
+    NoBucket(&'static str),
+    #[error("its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate")]
+    Newer(String),
+    #[error("revision {asked} is above the last one, {current}")]
+    FutureRevision { asked: i64, current: i64 },
+    #[error("revision {asked} is below the compact revision, {compact}")]
+    Compacted { asked: i64, compact: i64 },
+    #[error("it is damaged in bucket {bucket} at key {key}: {detail}")]
+    Damaged { bucket: String, key: String, detail: String },
+}
+
+impl From<io::Error> for EtcdFileError {
+    fn from(error: io::Error) -> Self {
+        Self::File(error.into())
+    }
+}
+
+pub(super) type Result<T> = std::result::Result<T, EtcdFileError>;
+
+/// Returns the error for a row with invalid contents.
+pub(super) fn damaged(bucket: &[u8], key: &[u8], detail: &str) -> EtcdFileError {
+    let bucket = String::from_utf8_lossy(bucket).into_owned();
+    EtcdFileError::Damaged { bucket, key: key.escape_ascii().to_string(), detail: detail.to_owned() }
+}

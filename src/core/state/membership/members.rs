@@ -1,0 +1,206 @@
+//! The members of the cluster, the ids of removed ones, and the version of the cluster.
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
+
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
+
+/// A member of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Member {
+    pub id: u64,
+    /// Empty until the member has started and published its name.
+    pub name: String,
+    pub peer_urls: Vec<String>,
+    pub client_urls: Vec<String>,
+    pub is_learner: bool,
+}
+
+impl Member {
+    /// Encodes a member for the log and the disk.
+    pub fn encode(&self) -> Vec<u8> {
+        membershippb::Member {
+            id: self.id,
+            raft_attributes: Some(RaftAttributes { peer_urls: self.peer_urls.clone(), is_learner: self.is_learner }),
+            member_attributes: Some(Attributes { name: self.name.clone(), client_urls: self.client_urls.clone() }),
+        }
+        .encode_to_vec()
+    }
+
+    /// Decodes the result of [`Self::encode`]. `None` for other bytes.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let member = membershippb::Member::decode(bytes).ok()?;
+        let raft = member.raft_attributes.unwrap_or_default();
+        let own = member.member_attributes.unwrap_or_default();
+        let Attributes { name, client_urls } = own;
+        Some(Self { id: member.id, name, peer_urls: raft.peer_urls, client_urls, is_learner: raft.is_learner })
+    }
+}
+
+/// The members of the cluster. Only apply changes them.
+#[derive(Clone, Debug, Default)]
+pub struct Membership {
+    members: BTreeMap<u64, Member>,
+    /// Ids of removed members, each with its last name.
+    removed: BTreeMap<u64, String>,
+    cluster_version: Option<String>,
+    downgrade: Option<String>,
+    origin: Option<u64>,
+}
+
+impl Membership {
+    /// Reads the members from the disk.
+    pub fn load(disk: &dyn DurableRead) -> Result<Self> {
+        let mut membership = Self::default();
+        for row in disk.scan(Table::Member, &[])? {
+            let (key, value) = row?;
+            let damaged = || BackendError::Damaged { table: Table::Member.name(), key: key.to_vec() };
+            let id = u64::from_be_bytes(key.try_into().map_err(|_| damaged())?);
+            let member = Member::decode(value).ok_or_else(damaged)?;
+            if member.id == 0 {
+                membership.removed.insert(id, member.name);
+            } else {
+                membership.members.insert(id, member);
+            }
+        }
+        if let Some(version) = disk.get(Table::Meta, meta::CLUSTER_VERSION)? {
+            membership.cluster_version = Some(String::from_utf8_lossy(version).into_owned());
+        }
+        membership.downgrade =
+            disk.get(Table::Meta, meta::DOWNGRADE)?.map(|version| String::from_utf8_lossy(version).into_owned());
+        if let Some(origin) = disk.get(Table::Meta, meta::CLUSTER_ORIGIN)? {
+            let damaged = || BackendError::Damaged { table: Table::Meta.name(), key: meta::CLUSTER_ORIGIN.to_vec() };
+            membership.origin = Some(u64::from_le_bytes(origin.try_into().map_err(|_| damaged())?));
+        }
+        Ok(membership)
+    }
+
+    /// Returns the members, ordered by id.
+    pub fn iter(&self) -> impl Iterator<Item = &Member> {
+        self.members.values()
+    }
+
+    pub fn get(&self, id: u64) -> Option<&Member> {
+        self.members.get(&id)
+    }
+
+    pub fn len(&self) -> usize {
+        self.members.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub fn is_removed(&self, id: u64) -> bool {
+        self.removed.contains_key(&id)
+    }
+
+    /// Adds or replaces a member.
+    pub fn set(&mut self, member: Member, out: &Generation) {
+        out.put_small(Table::Member, &member.id.to_be_bytes(), &member.encode());
+        self.members.insert(member.id, member);
+    }
+
+    /// Whether a member with this hexadecimal id or this name was removed.
+    pub fn was_removed(&self, id_or_name: &str) -> bool {
+        let id = u64::from_str_radix(id_or_name, 16).ok();
+        self.removed.iter().any(|(removed, name)| Some(*removed) == id || (!name.is_empty() && name == id_or_name))
+    }
+
+    /// Removes a member. Its id can't be used again. A row with its name and without an id remains.
+    pub fn remove(&mut self, id: u64, out: &Generation) {
+        let name = self.members.remove(&id).map(|member| member.name).unwrap_or_default();
+        let row = Member { name: name.clone(), ..Member::default() };
+        out.put_small(Table::Member, &id.to_be_bytes(), &row.encode());
+        self.removed.insert(id, name);
+    }
+
+    /// Returns the ids of removed members.
+    pub fn removed(&self) -> impl Iterator<Item = u64> {
+        self.removed.keys().copied()
+    }
+
+    /// Records the name and client URLs that a member has published. An unknown member is ignored:
+    /// it was removed meanwhile.
+    pub fn set_attributes(&mut self, id: u64, name: String, client_urls: Vec<String>, out: &Generation) {
+        if let Some(member) = self.members.get(&id).cloned() {
+            self.set(Member { name, client_urls, ..member }, out);
+        }
+    }
+
+    /// The version that all members support, once it is decided, or the target of a downgrade.
+    pub fn cluster_version(&self) -> Option<&str> {
+        self.downgrade().or(self.cluster_version.as_deref())
+    }
+
+    /// The random id that distinguishes this cluster from others with the same members and flags.
+    pub fn origin(&self) -> Option<u64> {
+        self.origin
+    }
+
+    /// Sets the origin of the cluster. The first one remains.
+    pub fn set_origin(&mut self, origin: u64, out: &Generation) {
+        if self.origin.is_none() {
+            out.put_small(Table::Meta, meta::CLUSTER_ORIGIN, &origin.to_le_bytes());
+            self.origin = Some(origin);
+        }
+    }
+
+    /// The target version of an enabled downgrade.
+    pub fn downgrade(&self) -> Option<&str> {
+        self.downgrade.as_deref()
+    }
+
+    /// Enables a downgrade to this version, or cancels it.
+    pub(crate) fn set_downgrade(&mut self, target: Option<String>, out: &Generation) {
+        match &target {
+            Some(target) => out.put_small(Table::Meta, meta::DOWNGRADE, target.as_bytes()),
+            None => out.delete_small(Table::Meta, meta::DOWNGRADE),
+        }
+        self.downgrade = target;
+    }
+
+    pub fn set_cluster_version(&mut self, version: String, out: &Generation) {
+        out.put_small(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes());
+        self.cluster_version = Some(version);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
+
+    #[test]
+    fn first_origin_of_a_cluster_remains() {
+        let backend = Backend::open(Arc::new(MemoryStore::default())).unwrap();
+        let generation = Arc::clone(&backend.state().active);
+        let mut membership = Membership::default();
+        membership.set_origin(7, &generation);
+        membership.set_origin(8, &generation);
+        assert_eq!(membership.origin(), Some(7));
+    }
+
+    #[test]
+    fn member_reads_back() {
+        let member =
+            Member { id: 7, name: "m".into(), peer_urls: vec!["http://a:1".into()], client_urls: vec![], is_learner: true };
+        assert_eq!(Member::decode(&member.encode()), Some(member));
+    }
+
+    #[test]
+    fn mangled_members_never_panic() {
+        let member = Member { id: 7, name: "m".into(), peer_urls: vec!["http://a:1".into()], ..Member::default() };
+        quorate_testing::mangle::never_panics(&[member.encode()], |bytes| {
+            if let Some(member) = Member::decode(bytes) {
+                assert_eq!(Member::decode(&member.encode()), Some(member));
+            }
+        });
+    }
+}

@@ -1,0 +1,88 @@
+//! The interface of the tables on disk. LMDB implements it, and so does the memory store of tests.
+
+use super::{BackendError, Dictionaries, Result, Table};
+
+/// Disk usage in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sizes {
+    /// Size of the file.
+    pub allocated: u64,
+    /// Size of the pages that are in use.
+    pub in_use: u64,
+}
+
+/// Ordered tables with read transactions and atomic, synced commits.
+pub trait Durable: Send + Sync + 'static {
+    /// Opens a read transaction. Close it soon: until then, pages that commits free are not reused.
+    fn read(&self) -> Result<Box<dyn DurableRead>>;
+    /// Fills a batch and commits it atomically. The batch is durable when this returns.
+    fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()>;
+    fn sizes(&self) -> Result<Sizes>;
+    /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
+    /// bytes, and changes no row. Returns whether there may be more to do.
+    fn pack(&self, _bytes: usize) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Returns how much the file has grown since the oldest open read transaction began, in bytes.
+    ///
+    /// Until that transaction is closed, commits cannot reuse freed pages, so the file grows by
+    /// everything that they change.
+    fn grown_under_reader(&self) -> u64 {
+        0
+    }
+    /// Checks the structure of the file, if there is one.
+    fn check_pages(&self) -> Result<()> {
+        Ok(())
+    }
+    /// Returns the size of [`Table::Index`] in the file, if there is a file.
+    fn index_bytes(&self) -> Result<u64> {
+        Ok(0)
+    }
+    /// Returns the number of open read transactions, if they are counted.
+    fn open_readers(&self) -> usize {
+        0
+    }
+}
+
+/// A key and its value, borrowed from a read transaction.
+pub type Row<'a> = (&'a [u8], &'a [u8]);
+
+/// Rows in ascending key order.
+pub type Rows<'a> = Box<dyn Iterator<Item = Result<Row<'a>>> + 'a>;
+
+/// A read transaction: a consistent view of all tables as of one commit.
+pub trait DurableRead: Send {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>>;
+    /// Returns the first row at or after `key`.
+    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>>;
+    /// Returns all rows from `from` on.
+    fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>>;
+    /// The dictionaries of this store that were prepared for reading.
+    fn dictionaries(&self) -> &Dictionaries;
+    /// Returns the number of rows as it was counted during writes, if it was.
+    fn row_count(&self, _table: Table) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no later
+    /// check of the copy would show that.
+    fn check_row_count(&self, table: Table, found: u64) -> Result<()> {
+        match self.row_count(table)? {
+            Some(counted) if counted != found => Err(BackendError::RowCount { table: table.name(), counted, found }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the last row.
+    fn last(&self, table: Table) -> Result<Option<Row<'_>>>;
+}
+
+/// The writes of one commit.
+pub trait Batch {
+    fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()>;
+    /// Like `put`, for a key that is greater than all others in the table.
+    fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()>;
+    /// Deletes a row. It is no error if the row does not exist.
+    fn delete(&mut self, table: Table, key: &[u8]) -> Result<()>;
+}

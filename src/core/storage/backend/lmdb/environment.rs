@@ -1,0 +1,111 @@
+//! An open LMDB file: what its read transactions, its commits and the packing of records share.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use heed::{Database, Env, RwTxn, WithoutTls, types::Bytes as Raw};
+use parking_lot::Mutex;
+
+use super::{
+    super::{BackendError, Dictionaries, Result, pages},
+    removal::GradualRemoval,
+};
+use crate::writeback::Writeback;
+
+/// With less free space than this, the disk counts as full. A flush needs more.
+const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
+
+/// A B-tree in the file. Each table has one, and [`super::records`] have two.
+pub(super) type Tree = Database<Raw, Raw>;
+
+/// LMDB's handle for a file, with the open read transactions.
+pub(super) struct Environment {
+    pub env: Env<WithoutTls>,
+    pub file: Arc<OpenFile>,
+    pub readers: Readers,
+    /// Present if commits are not synced.
+    pub writeback: Option<Mutex<Writeback>>,
+}
+
+impl Environment {
+    /// Runs a write transaction and commits it.
+    pub(super) fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
+        let mut txn = self.env.write_txn().map_err(fault(&self.file.place, "write"))?;
+        let result = fill(&mut txn)
+            .and_then(|result| txn.commit().map(|()| result).map_err(fault(&self.file.place, "commit")))
+            .map_err(|error| self.explain_write_error(error))?;
+        if let Some(writeback) = &self.writeback {
+            writeback.lock().start(&self.file.handle.0);
+        }
+        self.readers.committed(allocated(&self.env));
+        Ok(result)
+    }
+
+    /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
+    /// "input/output error".
+    fn explain_write_error(&self, error: BackendError) -> BackendError {
+        let path = self.env.path();
+        let full = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
+        if full { BackendError::DiskFull { path: path.display().to_string(), reason: error.to_string() } } else { error }
+    }
+}
+
+/// What all transactions of a file share.
+pub(super) struct OpenFile {
+    /// `None` is a tree that does not exist in files of earlier versions. It is read as empty, and
+    /// created when the file is opened for writing.
+    pub trees: Vec<Option<Tree>>,
+    pub second_records: Option<Tree>,
+    pub page_bytes: usize,
+    pub dictionaries: Dictionaries,
+    /// The path of the file, for error messages.
+    pub place: String,
+    pub handle: GradualRemoval,
+}
+
+/// Tracks the open read transactions. There is one `Arc` for each commit, with the file size after
+/// it. Each read transaction holds the `Arc` of the commit that it reads.
+pub(super) struct Readers {
+    pub newest: ArcSwap<u64>,
+    /// Earlier commits that are still being read, oldest first.
+    older: Mutex<Vec<Arc<u64>>>,
+}
+
+impl Readers {
+    pub(super) fn new(env: &Env<WithoutTls>) -> Self {
+        Self { newest: ArcSwap::from_pointee(allocated(env)), older: Mutex::default() }
+    }
+
+    fn committed(&self, allocated: u64) {
+        let mut older = self.older.lock();
+        older.push(self.newest.swap(Arc::new(allocated)));
+        older.retain(|commit| Arc::strong_count(commit) > 1);
+    }
+
+    pub(super) fn count(&self) -> usize {
+        let readers = |commit: &Arc<u64>| Arc::strong_count(commit) - 1;
+        self.older.lock().iter().map(readers).sum::<usize>() + readers(&self.newest.load())
+    }
+
+    /// Returns the file size at the oldest commit that is still being read. `None` if only the
+    /// newest one is.
+    pub(super) fn oldest(&self) -> Option<u64> {
+        self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| **commit)
+    }
+}
+
+/// The file size according to LMDB.
+pub(super) fn allocated(env: &Env<WithoutTls>) -> u64 {
+    (env.info().last_page_number as u64 + 1) * u64::from(env.stat().page_size)
+}
+
+pub(super) fn fault(place: &str, operation: &'static str) -> impl Fn(heed::Error) -> BackendError {
+    move |source| BackendError::Lmdb { operation, path: place.to_owned(), source }
+}
+
+pub(super) fn page_error(error: pages::PageError, place: &str) -> BackendError {
+    match error {
+        pages::PageError::Damage(detail) => BackendError::DamagedFile { path: place.to_owned(), detail },
+        pages::PageError::Io(source) => BackendError::Io { path: place.to_owned(), source },
+    }
+}

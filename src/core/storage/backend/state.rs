@@ -1,0 +1,104 @@
+//! The current generations and disk file, and how they are replaced while readers use them.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use parking_lot::{Condvar, Mutex};
+
+use super::{Durable, Generation, LongIndex, Result};
+
+/// The generations and the disk at one moment. A reader merges them, newest first.
+#[derive(Clone)]
+pub struct State {
+    /// Receives the changes that are being applied.
+    pub active: Arc<Generation>,
+    /// Closed, and being written to disk.
+    pub closed: Option<Arc<Generation>>,
+    /// The index of keys that are too long for LMDB.
+    pub long: Arc<LongIndex>,
+    pub durable: Arc<dyn Durable>,
+}
+
+/// The tables and the changes on top of them. One thread writes and rotates, one flushes, and any
+/// number of threads read.
+pub struct Backend {
+    state: ArcSwap<State>,
+    /// Locked while `state` is being replaced.
+    change: Mutex<()>,
+    flushed: Condvar,
+}
+
+impl Backend {
+    /// Creates a backend on top of `durable` and loads the index of long keys.
+    pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
+        let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
+        let state = State { active: Arc::default(), closed: None, long, durable };
+        Ok(Self { state: ArcSwap::from_pointee(state), change: Mutex::new(()), flushed: Condvar::new() })
+    }
+
+    /// Returns the current state for a reader.
+    pub fn state(&self) -> Arc<State> {
+        self.state.load_full()
+    }
+
+    /// Returns approximately how many bytes the changes in memory will take on disk.
+    pub fn unflushed_bytes(&self) -> usize {
+        let state = self.state.load();
+        state.active.bytes() + state.closed.as_ref().map_or(0, |closed| closed.bytes())
+    }
+
+    /// Closes the active generation so that it can be flushed. Returns `None` if the previous one
+    /// is not flushed yet.
+    ///
+    /// Only the thread that writes may call this, or one that blocks it.
+    pub fn rotate(&self) -> Option<Arc<Generation>> {
+        let _change = self.change.lock();
+        let state = self.state.load_full();
+        if state.closed.is_some() {
+            return None;
+        }
+        let closed = Arc::clone(&state.active);
+        self.state.store(Arc::new(State { active: Arc::default(), closed: Some(Arc::clone(&closed)), ..(*state).clone() }));
+        Some(closed)
+    }
+
+    /// Drops the closed generation after it was flushed. Does nothing if the state was replaced in
+    /// the meantime.
+    pub fn discard(&self, closed: &Arc<Generation>) {
+        let _change = self.change.lock();
+        let state = self.state.load_full();
+        if state.closed.as_ref().is_some_and(|now| Arc::ptr_eq(now, closed)) {
+            self.state.store(Arc::new(State { closed: None, ..(*state).clone() }));
+        }
+        self.flushed.notify_all();
+    }
+
+    /// Waits until no closed generation is left, or `should_stop`, called every 200 ms, is true.
+    pub fn wait_flushed(&self, should_stop: impl Fn() -> bool) {
+        let mut change = self.change.lock();
+        while self.state.load().closed.is_some() && !should_stop() {
+            self.flushed.wait_for(&mut change, std::time::Duration::from_millis(200));
+        }
+    }
+
+    /// Replaces the whole content by that of another disk file, for example a received snapshot.
+    /// Active readers keep the old one. If the new file cannot be read, nothing changes.
+    ///
+    /// `before` is called when no error can occur any more, and before a reader can see the new
+    /// content.
+    pub fn replace(&self, durable: Arc<dyn Durable>, before: impl FnOnce()) -> Result<()> {
+        let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
+        let _change = self.change.lock();
+        before();
+        self.state.store(Arc::new(State { active: Arc::default(), closed: None, long, durable }));
+        self.flushed.notify_all();
+        Ok(())
+    }
+
+    /// Replaces the disk file by a copy with the same rows, after a defragmentation.
+    pub fn exchange(&self, durable: Arc<dyn Durable>) {
+        let _change = self.change.lock();
+        let state = self.state.load_full();
+        self.state.store(Arc::new(State { durable, ..(*state).clone() }));
+    }
+}

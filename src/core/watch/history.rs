@@ -1,0 +1,53 @@
+//! The connection between the store and the hub: history to read, and whether revisions are wanted.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use bytes::Bytes;
+use quorate_state::mvcc::RevisionChanges;
+
+/// Why history could not be read.
+#[derive(Debug)]
+pub enum HistoryError {
+    /// History below this revision is gone.
+    Compacted { compact_revision: i64 },
+    /// The backend failed; the member is about to stop.
+    Fault(String),
+}
+
+/// The part of the store that the hub uses: history, and values before a change.
+pub trait History: Send + Sync + 'static {
+    /// The newest readable revision.
+    fn current_revision(&self) -> i64;
+    /// The lowest readable revision, or -1 if nothing was ever compacted.
+    fn compact_revision(&self) -> i64;
+    /// Returns whole revisions of `[from, to]` in order. Stops after about `bytes_max` of records,
+    /// but returns at least one revision if there is one. An empty result means that the range has
+    /// none.
+    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>, HistoryError>;
+    /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
+    /// it is compacted.
+    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
+}
+
+/// The backend failed. The member is about to stop, and no watcher may be sent anything further.
+#[derive(Debug, thiserror::Error)]
+#[error("watch history is unreadable: {0}")]
+pub struct WatchFault(pub String);
+
+/// Whether there are any watchers. A member without watchers need not pass revisions to the hub.
+#[derive(Debug, Default)]
+pub(crate) struct Interest(AtomicBool);
+
+impl Interest {
+    /// Must be called *after* a revision was made readable.
+    pub(crate) fn any(&self) -> bool {
+        self.0.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn set(&self, any: bool) {
+        self.0.store(any, Ordering::SeqCst);
+    }
+}

@@ -1,0 +1,33 @@
+//! Decides where the next slice of history starts.
+//!
+//! Every second slice starts at the watcher that is furthest behind. The slices between serve the
+//! other watchers in turn, so that a watcher with a long history delays no other.
+
+use std::collections::BTreeSet;
+
+#[derive(Debug, Default)]
+pub(super) struct ReadOrder {
+    /// Whether the next slice is for the other watchers, not for the one that is furthest behind.
+    is_for_others: bool,
+    /// The revision after the last slice for the watcher that is furthest behind.
+    furthest: i64,
+    /// The revision after the last slice for the other watchers.
+    others: i64,
+}
+
+impl ReadOrder {
+    /// Returns where the next slice starts, which is the next revision of some watcher.
+    pub(super) fn next(&self, behind: &BTreeSet<(i64, usize)>) -> Option<i64> {
+        let after = |revision: i64| behind.range((revision.saturating_add(1), 0)..).next();
+        let in_turn = || after(self.others.max(self.furthest)).or_else(|| after(self.furthest));
+        let next = if self.is_for_others { in_turn() } else { None };
+        next.or_else(|| behind.first()).map(|&(from, _)| from)
+    }
+
+    /// Records a slice that ended before `to`.
+    pub(super) fn served(&mut self, to: i64) {
+        let turn = if self.is_for_others { &mut self.others } else { &mut self.furthest };
+        *turn = to;
+        self.is_for_others = !self.is_for_others;
+    }
+}
