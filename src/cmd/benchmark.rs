@@ -1,5 +1,5 @@
-//! The entry point under the name `benchmark`: the same verbs, with the keys, rate limiter, output
-//! and exit codes of etcd's tool.
+//! The entry point under the name `benchmark`. It has the commands of `bench`, with the keys, rate
+//! limiter, output and exit codes of etcd's tool.
 
 use std::{ffi::OsString, process::ExitCode};
 

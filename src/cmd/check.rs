@@ -32,12 +32,13 @@ use super::{
     },
 };
 
-/// Further clients share these connections.
+/// Limit of connections. If there are more clients, they share these connections.
 const CONNECTIONS_MAX: usize = 50;
 /// Time limits of a put, and of each step of the cleanup.
 const PUT_TIMEOUT: Duration = Duration::from_secs(30);
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(600);
-/// What `perf` requires: a share of the rate, and latencies in seconds. Source: etcdctl.
+/// What `perf` requires: a share of the target rate, and latencies in seconds.
+/// Source: etcd 3.7, `etcdctl/ctlv3/command/check.go`.
 const RATE_SHARE_MIN: f64 = 0.9;
 const SLOWEST_MAX: f64 = 0.5;
 const STDDEV_MAX: f64 = 0.1;
@@ -96,7 +97,7 @@ struct Cleanup {
     unused: UnusedArgs,
 }
 
-/// What a value of `--load` stands for.
+/// The parameters that a value of `--load` selects.
 struct Size {
     clients: usize,
     rate: f64,

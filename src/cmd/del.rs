@@ -16,7 +16,8 @@ use quorate_proto::etcdserverpb::{
 use std::{ffi::OsString, time::Duration};
 
 const NEEDS: &str = "del command needs one argument as key and an optional argument as range_end";
-/// Delay before a range is deleted that might have been meant as two keys. Source: etcdctl 3.7.
+/// Delay before a range is deleted whose ends might have been meant as two keys.
+/// Source: etcd 3.7, `etcdctl/ctlv3/command/del_command.go`.
 const CONFIRM_DELAY: Duration = Duration::from_secs(2);
 
 /// Remove a key or a range of keys

@@ -63,7 +63,7 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
     fs::write(file, old).map_err(CliError::of_file(file))?;
     let editor = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| env::var(name).ok()).find(|editor| !editor.is_empty());
     let editor = editor.as_deref().unwrap_or("vi");
-    // The variable may have arguments after the program.
+    // The variable that names the editor may also have arguments for it.
     let status =
         tokio::process::Command::new("sh").args(["-c", &format!("exec {editor} \"$1\""), "sh"]).arg(file).status().await?;
     if !status.success() {
@@ -87,7 +87,8 @@ async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoint
     let change = text_diff::lines(&old.value, &now.value, Decode::Auto, console::colors_enabled_stderr());
     note(format_args!("The other change:\n{change}"));
     let (key, verb) = (quote(&old.key), if now.mod_revision == 0 { "deleted" } else { "changed" });
-    // The command must reach the same cluster. A flag beside one of these variables is an error.
+    // The suggested command must reach the same cluster. It gets no flag for endpoints if one of
+    // these variables is set, because that would be an error.
     let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"].iter().any(|name| env::var_os(name).is_some());
     let cluster =
         if is_in_environment { String::new() } else { format!(" --endpoints {}", shell_word(endpoints.join(",").as_bytes())) };

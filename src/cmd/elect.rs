@@ -17,9 +17,9 @@ use quorate_proto::{
 use std::{ffi::OsString, time::Duration};
 use tokio::time::sleep;
 
-/// Error text when the lease has expired. Source: etcdctl 3.7.
+/// Error text for an expired lease. Source: etcd 3.7, `etcdctl/ctlv3/command/elect_command.go`.
 const SESSION_EXPIRED: &str = "elect: session expired";
-/// Pause after a broken stream. Source: etcd's client.
+/// Pause after a broken stream, the same as between attempts to renew a lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Campaign in an election, or observe its leader

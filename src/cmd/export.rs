@@ -127,7 +127,7 @@ impl Args {
         scan: &mut Scan<'_>,
         write: &mut impl FnMut(&[KeyValue]) -> Result<(), CliError>,
     ) -> Result<(), CliError> {
-        // The output of a pipe's reader would be mixed with the bar.
+        // The bar is shown only for output to a file. In a pipe, it would mix with the reader's output.
         let is_to_file = self.file.is_some() || !io::stdout().is_terminal() && Path::new("/dev/stdout").is_file();
         let bar = is_to_file.then(|| progress::bar("Exporting", Some(scan.count)));
         let mut limit = RateLimit::new(self.rate);

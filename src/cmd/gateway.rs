@@ -1,4 +1,4 @@
-//! `gateway start`: forwards TCP connections to the members, without reading them.
+//! `gateway start`: the TCP gateway. It forwards connections to the members, without reading them.
 
 use std::{
     io,
@@ -70,7 +70,7 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
 struct TcpGateway {
     members: Vec<Member>,
     retry_delay: Duration,
-    /// Number of choices so far.
+    /// Counts the choices of a member, so that the members take turns.
     turn: Mutex<usize>,
 }
 

@@ -173,7 +173,7 @@ impl Args {
     }
 }
 
-/// Whether pages give the result cheaply. To sort or filter, servers read the whole range each time.
+/// Whether reading in pages is cheap. To sort or filter, servers read the whole range for each page.
 fn can_be_paged(request: &RangeRequest) -> bool {
     let RangeRequest { key, range_end, limit, revision, serializable, keys_only, .. } = request.clone();
     !range_end.is_empty()

@@ -22,7 +22,7 @@ use std::{
 };
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// A longer line is refused.
+/// Longest accepted line of the input.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
 /// Write the keys of an export to the cluster

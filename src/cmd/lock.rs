@@ -72,7 +72,7 @@ impl Args {
         let mut signals = Signals::listen()?;
         let request = |lease| LockRequest { name: name.clone(), lease };
         let rpc = async |connection: Connection, request| connection.lock().lock(request).await;
-        // Less than a second means the default of sessions. Source: etcdctl 3.7.
+        // A TTL of 0 or less means the default. Source: etcd 3.7, `client/v3/concurrency/session.go`.
         let ttl = if self.ttl > 0 { self.ttl } else { coordination::DEFAULT_TTL_SECS };
         let (lock, mut lease) =
             coordination::acquire(&session, context, ttl, "mutex: session is expired", &mut signals, request, rpc).await?;
@@ -122,7 +122,7 @@ impl Args {
     }
 }
 
-/// The lock's key and revision, by which writes are bound to the lock.
+/// The lock's key and revision. A transaction compares them to write only while the lock is held.
 struct Guard {
     key: Bytes,
     /// The create revision of the key. Later holders of the lock have another key and a greater

@@ -18,8 +18,8 @@ use serde_json::Value;
 use std::{ffi::OsString, time::Duration};
 use tokio::time::timeout;
 
-/// Silence after which progress is requested. Old versions of etcd report progress even before they
-/// have sent the history, which they do every 100 ms.
+/// Time without a response after which progress is requested. It cannot be requested at once: old
+/// versions of etcd would report progress before they have sent the history.
 const SILENCE: Duration = Duration::from_millis(500);
 /// The command fails after this many periods of silence in a row.
 const SILENCES_MAX: u32 = 120;
@@ -79,7 +79,7 @@ impl Args {
     }
 }
 
-/// A deletion has version 0.
+/// Returns the row for one version of the key. A deletion has version 0.
 fn version_row(kv: &KeyValue) -> Row<'static> {
     let (event, value) = match kv.version {
         0 => (EventType::Delete, Value::Null.into()),

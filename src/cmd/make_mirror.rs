@@ -27,7 +27,8 @@ use super::{
 const PAGE_KEYS: i64 = 1000;
 /// Size of a transaction of the first copy, well below a server's limit. A larger key is sent alone.
 const BATCH_BYTES: usize = 256 * 1024;
-/// How often the number of copied changes is printed. Source: etcdctl.
+/// Time between two reports of the number of copied changes.
+/// Source: etcd 3.7, `etcdctl/ctlv3/command/make_mirror_command.go`.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Copy keys to another cluster, and keep copying their changes
@@ -193,7 +194,8 @@ impl Mirror {
     async fn write(&self, operations: Vec<RequestOp>) -> Result<(), CliError> {
         for part in operations.chunks(self.operations_max) {
             let request = TxnRequest { success: part.to_vec(), ..TxnRequest::default() };
-            // If a write were repeated, its first attempt could still overwrite a later change.
+            // A write is sent at most once. Otherwise a delayed first attempt could overwrite a
+            // later change.
             let write = || {
                 self.destination
                     .call_until(None, Retry::AtMostOnce, request.clone(), async |to, request| to.kv().txn(request).await)

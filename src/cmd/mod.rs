@@ -7,9 +7,9 @@
 //!   │  command_line::read     the flag conventions of etcd's programs → one canonical form
 //!   │  clap            canonical form → the structure of the command
 //!   │
-//!   ├─ serve, bench, recover, cert, generate         have separate flags
+//!   ├─ serve, bench, recover and the other TOOLS     have separate flags
 //!   └─ client commands, with the global flags
-//!        run_verb      builds a request, sends it with client, prints the reply with output
+//!        the command   builds a request, sends it with client, prints the reply with output
 //! ```
 //!
 //! - A command's flags are declared once: as a clap structure, or for `serve` in its table. Parsing,
@@ -179,7 +179,7 @@ enum KeyVerb {
     Import(import::Args),
 }
 
-/// Commands with separate flags instead of the global ones.
+/// The commands that have their own flags instead of the global ones.
 const TOOLS: [&str; 7] = ["serve", "gateway", "grpc-proxy", "bench", "recover", "cert", "generate"];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
@@ -213,7 +213,7 @@ fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
     }
 }
 
-/// etcd's tools have no separate exit code for a mistake on the command line.
+/// Converts an exit code for etcd's tools, which have no separate code for a wrong command line.
 fn as_etcd_tool(code: ExitCode) -> ExitCode {
     if code == ExitCode::from(Kind::Usage.code()) { ExitCode::FAILURE } else { code }
 }

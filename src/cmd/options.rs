@@ -20,9 +20,6 @@ pub(crate) struct Args {
 }
 
 /// Prints the global options.
-///
-/// # Errors
-/// Errors of writing.
 pub(crate) fn print(personality: Personality) -> Result<(), CliError> {
     let mut command = Global::augment_args(Command::new("options").disable_help_flag(true))
         .help_template("{all-args}")

@@ -1,4 +1,4 @@
-//! `quota`: sets, removes and lists the quotas of prefixes.
+//! `quota`: sets, removes and lists prefix quotas.
 
 use super::support::{
     client::{Retry, own_call_error},

@@ -4,7 +4,6 @@ use super::support::{args::unused_args::UnusedArgs, context::Context, error::Cli
 
 /// The version of etcd with the same API.
 const ETCD_VERSION: &str = "3.7.1";
-/// Version of the API.
 const API_VERSION: &str = "3.7";
 
 /// Print the version
@@ -16,9 +15,6 @@ pub(crate) struct Args {
 }
 
 /// Prints the version lines of a program.
-///
-/// # Errors
-/// Errors of writing.
 pub(crate) fn print(context: &Context) -> Result<(), CliError> {
     match context.personality {
         Personality::Etcdctl => print_etcd_program("etcdctl"),
@@ -33,9 +29,6 @@ pub(crate) fn print(context: &Context) -> Result<(), CliError> {
 }
 
 /// Prints the version lines of one of etcd's programs.
-///
-/// # Errors
-/// Errors of writing.
 pub(crate) fn print_etcd_program(name: &str) -> Result<(), CliError> {
     output::line(&format!("{name} version: {ETCD_VERSION}\nAPI version: {API_VERSION}"))
 }

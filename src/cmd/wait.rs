@@ -39,7 +39,8 @@ impl Args {
         let limit = self.timeout.unwrap_or(Duration::MAX);
         let kv = match tokio::time::timeout(limit, self.until.wait(client, first.clone(), revision)).await {
             Ok(met) => met?,
-            // The watch may have been at a silent member.
+            // The key is read once more, because the watch may have been at a member that stopped
+            // answering.
             Err(_) => read(client, &key).await?.0,
         };
         if !self.until.holds(&kv, &first) {

@@ -130,7 +130,7 @@ pub(crate) fn reencode<M: Message + Default>(reply: &impl Message) -> M {
 pub(crate) fn outcome(status: &Status) -> Outcome {
     let text = status.message().to_owned();
     match status.code() {
-        // The model has no quotas, so it only checks that the request had no effect.
+        // The model has no prefix quotas, so it only checks that the request had no effect.
         _ if text.starts_with(PREFIX_QUOTA_EXCEEDED) => Outcome::Failed(text),
         // The request was refused and had no effect.
         Code::InvalidArgument

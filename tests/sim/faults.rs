@@ -35,7 +35,7 @@ pub enum Kind {
     Defragment,
     /// A member replaces its state and log by a snapshot. Happens only in the scenario `repairs`.
     Repair,
-    /// An operator changes the quota of the clients' prefix. Happens only in the scenario `quotas`.
+    /// An operator changes the clients' prefix quota. Happens only in the scenario `quotas`.
     Quota,
     /// Operators change the membership. They act on their own, so this kind has no weight.
     Members,

@@ -14,7 +14,7 @@
 //! 2. All faults are repaired. From then on each request must succeed.
 //! 3. Clients stop. Leases must expire and all members must reach the same state.
 //!
-//! Afterwards the checkers in [`self::verify`] compare what clients saw with reference models.
+//! Afterwards the checkers in [`quorate_verify`] compare what clients saw with reference models.
 //!
 //! | module | content |
 //! |---|---|

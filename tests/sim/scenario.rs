@@ -63,7 +63,7 @@ pub enum Scenario {
     Users,
     /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders change.
     Repairs,
-    /// Not an etcd bug: a quota refuses writes while members crash, catch up and are repaired.
+    /// Not an etcd bug: a prefix quota refuses writes while members crash, catch up and are repaired.
     PrefixQuotas,
 }
 

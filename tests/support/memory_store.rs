@@ -1,4 +1,5 @@
-//! A backend in memory, for unit tests and simulated members. Each commit creates a new snapshot.
+//! A backend in memory, for unit tests and simulated members. Each commit creates a new view of the
+//! tables, so open read transactions do not change.
 
 use std::{collections::BTreeMap, sync::Arc};
 

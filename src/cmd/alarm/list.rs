@@ -29,9 +29,6 @@ impl Args {
 }
 
 /// Fetches the alarms of all members.
-///
-/// # Errors
-/// [`RpcError`].
 pub(crate) async fn alarms(client: &Client, deadline: Instant) -> Result<AlarmResponse, RpcError> {
     let request = AlarmRequest { action: AlarmAction::Get.into(), member_id: 0, alarm: AlarmType::None.into() };
     client

@@ -26,8 +26,7 @@ use super::{
 };
 use crate::cmd::support::signals::Signals;
 
-/// A request that needs several calls, or the content of a response. It gets the number of its
-/// client.
+/// Runs one request that needs several calls or reads its response. It gets the client's number.
 pub(crate) type Steps<'a> = dyn Fn(usize, Ticket) -> LocalBoxFuture<'a, Result<(), Failure>> + 'a;
 
 /// A kind of request with one response.
@@ -133,7 +132,7 @@ async fn run_client<C>(
     }
 }
 
-/// Runs the helpers, which never return successfully, until `work` is done.
+/// Runs `work` together with the schedule's timer, the progress bar and the check for interrupts.
 async fn run_with_helpers<T>(
     work: impl Future<Output = T>,
     waker: impl Future<Output = std::io::Result<std::convert::Infallible>>,

@@ -20,7 +20,8 @@ use super::{
     wire::{Incoming, Outgoing, frame},
 };
 
-/// Limit of remembered writes. The delay of an older event counts from the oldest of them.
+/// Limit of writes whose response time is kept. The delay of an event from an earlier write counts
+/// from the oldest write that is kept.
 const WRITES_MAX: usize = 1 << 20;
 
 /// One stream with any number of watchers.
@@ -81,7 +82,7 @@ impl WatchStream {
     }
 }
 
-/// Counts events with their delays. An event that arrives before the response has no delay.
+/// Measures the delay from a write's response to its events. An event that arrives first has delay 0.
 #[derive(Default)]
 pub(crate) struct Delays {
     /// The time of the response, by the revision of the write.

@@ -3,7 +3,6 @@
 use crate::cmd::support::rpc_error;
 use std::time::Duration;
 
-/// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     /// The server answered with a gRPC status other than OK.

@@ -3,7 +3,6 @@
 use serde::Serialize;
 use std::fmt::Write as _;
 
-/// Rounds to `digits` decimals.
 pub(crate) fn rounded(x: f64, digits: i32) -> f64 {
     let scale = 10f64.powi(digits);
     (x * scale).round() / scale

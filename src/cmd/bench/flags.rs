@@ -17,10 +17,10 @@ use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 /// Number of requests if neither a total nor a duration is given.
 pub(crate) const TOTAL_DEFAULT: u64 = 10_000;
-/// Limits for typing errors: more clients or connections would exhaust the machine.
+/// Upper limits that catch typing errors. More clients or connections would exhaust the machine.
 const CLIENTS_MAX: usize = 1_000_000;
 const CONNECTIONS_MAX: usize = 20_000;
-/// Keeps the end of a run representable as a time.
+/// Longest run. A much longer one could overflow the calculation of its end.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 /// Largest key or value. etcd accepts requests up to 1.5 MiB by default; servers may have a higher
 /// limit.
@@ -153,7 +153,7 @@ pub(crate) struct KeyArgs {
 
 /// The checked flags of one run.
 pub(crate) struct Load {
-    /// Keys and defaults are those of etcd's `benchmark`.
+    /// Whether keys and defaults are those of etcd's `benchmark`.
     pub as_benchmark: bool,
     pub target_leader: bool,
     pub all_members: bool,
@@ -206,7 +206,6 @@ impl Shared {
         })
     }
 
-    /// Returns the format of the results.
     pub(crate) fn output(&self) -> ReportFormat {
         self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise {
             ReportFormat::Benchmark
@@ -215,7 +214,6 @@ impl Shared {
         })
     }
 
-    /// Returns the endpoints to compare with.
     pub(crate) fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
         self.vs.iter().flat_map(|list| list.split(',')).map(|endpoint| endpoint.parse::<Endpoint>().context("--vs")).collect()
     }
@@ -251,8 +249,7 @@ pub(crate) fn complete_password(user: &str, password: &mut String) -> anyhow::Re
     Ok(())
 }
 
-/// # Errors
-/// A rate that is neither 0 nor in the valid range.
+/// Refuses a rate that is neither 0 nor in the valid range.
 pub(crate) fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
     if rate != 0.0 && !(1e-3..=1e9).contains(&rate) {
         bail!("{flag} {rate} must be 0 or lie between 0.001 and 1000000000");
@@ -260,8 +257,7 @@ pub(crate) fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// # Errors
-/// A number that is not in `[1, max]`.
+/// Refuses a count that is not in `[1, max]`.
 pub(crate) fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> {
     if count == 0 || count > max {
         bail!("{flag} {count} must lie between 1 and {max}");
@@ -269,8 +265,7 @@ pub(crate) fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// # Errors
-/// A size above the limit.
+/// Refuses a key size or value size above [`SIZE_BYTES_MAX`].
 pub(crate) fn check_sizes(key_size: usize, val_size: usize) -> anyhow::Result<()> {
     if key_size > SIZE_BYTES_MAX || val_size > SIZE_BYTES_MAX {
         bail!("--key-size and --val-size must not be above {SIZE_BYTES_MAX}");

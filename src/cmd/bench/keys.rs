@@ -26,8 +26,7 @@ pub(crate) struct KeySpace {
 }
 
 impl KeySpace {
-    /// # Errors
-    /// No keys, or more keys than numbers with `key_bytes` digits.
+    /// Creates a key space. Fails if `keys` is 0, or if the numbers need more than `key_bytes` digits.
     pub(crate) fn new(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
         KeySpace { keys, key_bytes, is_binary: false }.checked()
     }
@@ -51,7 +50,6 @@ impl KeySpace {
         Ok(self)
     }
 
-    /// How many keys there are.
     pub(crate) fn keys(self) -> u64 {
         self.keys
     }
@@ -70,7 +68,6 @@ impl KeySpace {
         }
     }
 
-    /// Key number `number`.
     pub(crate) fn key(self, number: u64) -> Bytes {
         let mut key = BytesMut::zeroed(self.key_bytes);
         self.write(number, &mut key);
@@ -90,7 +87,6 @@ pub(crate) enum Order {
 }
 
 impl Order {
-    /// Independent random numbers from a seed.
     pub(crate) fn random(seed: u64) -> Order {
         Order::Random(Box::new(SmallRng::seed_from_u64(seed)))
     }
@@ -182,7 +178,7 @@ impl Template {
         Template { framed: frame(message), slots: Vec::new(), slot_bytes: 0 }
     }
 
-    /// The message with its fillers.
+    /// Returns the message with its slots unchanged.
     pub(crate) fn whole(&self) -> Bytes {
         self.framed.clone()
     }

@@ -38,7 +38,7 @@ struct Grants {
 }
 
 struct KeepAlives {
-    /// One for each client.
+    /// The encoded keep-alive request of each client.
     requests: Vec<Bytes>,
 }
 

@@ -94,7 +94,8 @@ enum Verb {
     Suite(suite::SuiteArgs),
 }
 
-/// Takes the cluster from the variables of the other commands, unless the line names one or needs none.
+/// Adds the endpoints, TLS files and credentials from `ETCDCTL_` variables to a command line. Does
+/// nothing if the line has `--endpoints`, or if the benchmark needs no running cluster.
 pub(super) fn add_environment(line: &mut super::support::args::command_line::Line) {
     if line.has("endpoints") || line.path == ["suite"] || line.path == ["mvcc", "put"] {
         return;
@@ -162,7 +163,7 @@ async fn measure(cli: &Cli) -> anyhow::Result<Results> {
     Ok(Results::Single(versus::Side::new(vec![report])))
 }
 
-/// The reason why a run with a report is a failure all the same.
+/// Returns the reason if a run counts as failed although it has produced a report.
 fn verdict(report: &Report) -> Option<String> {
     match &report.lost {
         Some(lost) => Some(lost.clone()),

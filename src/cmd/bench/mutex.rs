@@ -23,7 +23,7 @@ const LEASES_AT_ONCE: usize = 100;
 
 pub(crate) struct Mutex<'a> {
     pool: &'a Pool,
-    /// One for each client.
+    /// The lease id of each client.
     leases: Vec<i64>,
     uses_service: bool,
 }

@@ -19,7 +19,7 @@ use quorate_core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.
 pub(crate) const PUTS_DEFAULT: u64 = 100;
-/// Limit for typing errors.
+/// Upper limit that catches typing errors.
 const TXN_OPS_MAX: usize = 100_000;
 
 /// Measure the storage engine without a server, in a temporary directory below the current one

@@ -25,8 +25,8 @@ use tokio::io::unix::AsyncFd;
 
 use super::keys::fraction;
 
-/// Least time between two wake-ups. It limits the generator's cost at high rates, and is the
-/// longest delay that it causes.
+/// Least time between two wake-ups of clients. It limits the generator's cost at high rates, and
+/// delays a request by at most this time.
 const WAKE_APART_MIN: Duration = Duration::from_micros(50);
 
 /// The amount of work and its rate.
@@ -54,7 +54,7 @@ pub(crate) enum Arrivals {
 }
 
 impl Pace {
-    /// Returns whether requests become due whatever the server does.
+    /// Returns whether requests become due at fixed times, even while the server does not respond.
     pub(crate) fn is_open_loop(&self) -> bool {
         self.rate.is_some() && self.arrivals != Arrivals::Limited
     }
@@ -113,7 +113,6 @@ impl Schedule {
         }
     }
 
-    /// Whether the run was stopped early.
     pub(crate) fn stopped(&self) -> bool {
         self.stopped.get()
     }

@@ -48,7 +48,7 @@ impl Pool {
         endpoints
     }
 
-    /// Returns a caller for client or stream number `n`.
+    /// Returns a client of the method at `path`, on the connection of client or stream number `n`.
     pub(crate) fn caller(&self, n: usize, path: &str) -> MethodClient {
         self.links[n % self.links.len()].caller(path, self.timeout, self.token.clone())
     }

@@ -11,10 +11,9 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::{pace::Pace, tally::Tally};
 
-/// Frequent enough for the eye, at negligible cost.
+/// Time between two updates of the bar.
 const REDRAW: Duration = Duration::from_millis(200);
 
-/// Displays the progress of a run.
 #[derive(Default)]
 pub(crate) struct Progress {
     bar: Option<ProgressBar>,

@@ -128,7 +128,6 @@ impl Report {
         }
     }
 
-    /// Whether no request succeeded.
     pub(crate) fn all_failed(&self) -> bool {
         self.figures.errors >= self.figures.requests
     }
@@ -150,7 +149,6 @@ impl Report {
         }
     }
 
-    /// The report as text.
     pub(crate) fn text(&self) -> String {
         let pace = self.pace();
         let mut out = format!(

@@ -21,7 +21,7 @@ use super::{
 };
 
 const KEY_BYTES: usize = 16;
-/// Limits for typing errors.
+/// Upper limits that catch typing errors.
 const KEYS_MAX: usize = 1 << 40;
 const KEYS_PER_TXN_MAX: usize = 100_000;
 

@@ -19,7 +19,6 @@ const LATENCY_NANOS_MAX: u64 = 3_600_000_000_000;
 /// Limit of different error texts. Further ones are counted together.
 pub(crate) const ERROR_TEXTS_MAX: usize = 32;
 
-/// Counts responses during a run.
 pub(crate) struct Tally {
     latencies: Histogram<u64>,
     errors: BTreeMap<String, u64>,
@@ -29,7 +28,7 @@ pub(crate) struct Tally {
     timeline: Timeline,
 }
 
-/// What plots and etcd's formats need besides [`Figures`]. Times are in seconds.
+/// The distribution of a run's latencies, for plots and etcd's formats. Times are in seconds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Detail {
     pub elapsed: Duration,
@@ -43,7 +42,6 @@ pub(crate) struct Detail {
 }
 
 impl Detail {
-    /// Returns the number of successful requests.
     pub(crate) fn count(&self) -> u64 {
         self.latencies.iter().map(|(_, count)| count).sum()
     }
@@ -99,7 +97,6 @@ impl Tally {
         self.add_at(started, started.elapsed(), outcome);
     }
 
-    /// Counts one failure.
     pub(crate) fn add_error(&mut self, failure: Failure) {
         self.add_errors(failure, 1);
     }
@@ -118,12 +115,10 @@ impl Tally {
         }
     }
 
-    /// Number of successful requests.
     pub(crate) fn succeeded(&self) -> u64 {
         self.latencies.len()
     }
 
-    /// Number of failed requests.
     pub(crate) fn failed(&self) -> u64 {
         self.errors.values().sum()
     }
@@ -133,7 +128,6 @@ impl Tally {
         self.lost.as_ref()
     }
 
-    /// Error texts with their counts.
     pub(crate) fn errors(&self) -> &BTreeMap<String, u64> {
         &self.errors
     }
@@ -178,7 +172,6 @@ impl Tally {
     }
 }
 
-/// The result of a run.
 #[derive(Default)]
 pub(crate) struct Run {
     pub tally: Tally,

@@ -1,4 +1,4 @@
-//! The course of a run: successful requests by the tenth of a second in which they began.
+//! Counts successful requests over time, by the tenth of a second in which they began.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -31,7 +31,7 @@ impl Slot {
     }
 }
 
-/// Slots without gaps.
+/// The consecutive slots of a run, including empty ones.
 pub(crate) struct Timeline {
     start: Instant,
     start_unix_nanos: u64,

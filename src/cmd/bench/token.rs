@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 
 use super::failure::Failure;
 
-/// Refusals after which a request may succeed with a new token.
+/// Errors after which a request may succeed with a new token.
 const REFUSALS: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
 
 pub(crate) struct AuthToken {
@@ -18,7 +18,7 @@ pub(crate) struct AuthToken {
 }
 
 impl AuthToken {
-    /// `login` is the framed request that logs in.
+    /// Creates the holder of the token. `login` is the encoded login request with its length prefix.
     pub(crate) fn new(login: Bytes) -> AuthToken {
         AuthToken { login, current: RefCell::default(), renewing: Mutex::default() }
     }

@@ -13,7 +13,7 @@ use super::{
     pool::Pool,
 };
 
-/// What a run has used.
+/// The processor time and memory that a run has used.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResourceUse {
     /// Processor time of the generator.

@@ -11,7 +11,6 @@ use serde::Serialize;
 use super::{figures::rounded, flags::Shared, operation::OperationArgs, report::Report};
 use crate::cmd::support::signals::Signals;
 
-/// The results of both sides and their ratios.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Comparison {
     pub operation: String,
@@ -113,7 +112,6 @@ impl Comparison {
         }
     }
 
-    /// The comparison as text.
     pub(crate) fn text(&self) -> String {
         let mut out = format!("{}: {} rounds on each side, alternating; medians\n", self.a.runs[0].title(), self.rounds);
         for (name, side) in [("A", &self.a), ("B", &self.b)] {

@@ -22,7 +22,7 @@ use super::{
 use crate::cmd::support::signals::Signals;
 
 const WATCHED_KEY: &str = "watchkey";
-/// Limit of watchers and of events, for typing errors.
+/// Upper limit of watchers and of events, which catches typing errors.
 const COUNT_MAX: usize = 100_000_000;
 
 /// Get a key repeatedly while watchers catch up with past events

@@ -41,7 +41,7 @@ use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
 pub(crate) const PREFIX_BYTES: usize = 5;
-/// Longest accepted response. Source: etcd's client.
+/// Longest accepted response. Source: etcd 3.7, `client/v3/options.go`.
 const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 /// Receive windows, large enough that window updates are rare and never delay a response.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
@@ -93,7 +93,7 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// One HTTP/2 connection. A task of the runtime moves its frames until the last caller is dropped.
+/// One HTTP/2 connection. A task sends and receives its frames until its last user is dropped.
 pub(crate) struct Http2Connection {
     sender: SendRequest<Bytes>,
     endpoint: Endpoint,
@@ -139,19 +139,16 @@ impl Http2Connection {
         })
         .await
         .context("it does not answer as an HTTP/2 server")?;
-        // Each caller notices a broken connection on its own stream, so the task has nothing to
-        // report.
+        // Each call notices a broken connection on its stream, so the task has nothing to report.
         tokio::spawn(async move { connection.await.unwrap_or_default() });
         Ok(Http2Connection { sender, endpoint: endpoint.clone(), url })
     }
 
-    /// The server at the other end.
     pub(crate) fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
-    /// A caller of the method at `path`, such as `/etcdserverpb.KV/Put`. Each call may take
-    /// `time_limit`.
+    /// Returns a client of the method at `path`. Each call may take `time_limit`.
     pub(crate) fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<AuthToken>>) -> MethodClient {
         let uri = format!("{}{path}", self.url);
         let request = Request::post(uri)
@@ -206,7 +203,7 @@ impl MethodClient {
         }
     }
 
-    /// Sends a login on the connection of this caller, and returns the token.
+    /// Sends a login on this client's connection, and returns the token.
     pub(crate) async fn authenticate(&mut self, framed: Bytes) -> Result<String, Failure> {
         let mut head = self.request.clone();
         let mut uri = head.uri().clone().into_parts();
@@ -426,9 +423,8 @@ pub(crate) fn frame(message: &impl Message) -> Bytes {
     framed.freeze()
 }
 
-/// A time limit for a series of waits, without setting a timer for each. When the timer expires at
-/// the end of an older wait, it is moved to the end of the current one. So a busy caller touches it
-/// only once per `limit`.
+/// A time limit for a series of waits that share one timer. Setting a timer for each wait would be
+/// slow. So the timer is moved to the end of the current wait only when it expires.
 struct TimeLimit {
     limit: Duration,
     timer: Pin<Box<Sleep>>,
@@ -439,7 +435,7 @@ impl TimeLimit {
         TimeLimit { limit, timer: Box::pin(tokio::time::sleep(limit)) }
     }
 
-    /// `wait` is pinned by the caller, because moving a future copies all of its state.
+    /// Awaits `wait` within the limit. The caller pins it, because moving a future copies its state.
     async fn apply<T>(&mut self, mut wait: Pin<&mut impl Future<Output = T>>) -> Result<T, Failure> {
         let deadline = Instant::now() + self.limit;
         poll_fn(|cx| {

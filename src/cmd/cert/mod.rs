@@ -25,8 +25,6 @@ enum Verb {
 }
 
 impl Cli {
-    /// # Errors
-    /// Those of the subcommand.
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let Verb::Check(args) = self.verb;
         args.run()

@@ -20,13 +20,13 @@ use std::{ffi::OsString, time::Duration};
 
 /// Time for a lookup in the cluster, unless `--command-timeout` is given.
 pub(crate) const LOOKUP_TIME: Duration = Duration::from_secs(1);
-/// More keys are not offered.
+/// Limit of keys that are offered as candidates.
 const KEYS_MAX: usize = 1000;
 
 /// The candidates for a word.
 pub(crate) enum Candidates {
     Known(Vec<String>),
-    /// They must be looked up in the cluster that the line's flags name.
+    /// The candidates must be looked up in the cluster that the line's flags name.
     Live(Operand, Line),
 }
 
@@ -77,7 +77,8 @@ async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Re
             let mut names = Vec::new();
             while let Some(child) = children.next().await? {
                 if names.len() == KEYS_MAX {
-                    // Prevents that the common beginning of an incomplete list is inserted.
+                    // The list is incomplete. This candidate keeps the shell from inserting the
+                    // common beginning of the others.
                     names.push(word.to_owned());
                     break;
                 }

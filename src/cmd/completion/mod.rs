@@ -47,7 +47,8 @@ impl Args {
 
 /// Prints the candidates for the last word of a command line.
 pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> {
-    // The mark makes a word of the empty text after a space. The last word may be in open quotes.
+    // A mark is appended, so that a line that ends with a space gets an empty last word. A quote is
+    // appended too if the last word has an open one.
     let words = ["", "'", "\""].iter().find_map(|quote| shlex::split(&format!("{text}\0{quote}"))).unwrap_or_default();
     let [_program, before @ .., word] = &words[..] else { return Ok(()) };
     let (before, word) = (before.iter().map(OsString::from).collect::<Vec<_>>(), word.trim_end_matches('\0'));

@@ -1,6 +1,5 @@
 //! The shells that have a completion script.
 
-/// A shell with its script.
 pub(crate) struct Shell {
     pub name: &'static str,
     pub file: &'static str,

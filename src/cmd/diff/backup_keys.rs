@@ -1,6 +1,6 @@
-//! The keys of a snapshot in the order of their names.
+//! The keys of a backup in the order of their names.
 //!
-//! A snapshot is ordered by revision. So the names are sorted in memory, and the values wait in a
+//! A backup is ordered by revision. So the names are sorted in memory, and the values wait in a
 //! temporary file.
 
 use crate::cmd::support::{
@@ -21,7 +21,7 @@ pub(crate) struct BackupKeys {
 }
 
 impl BackupKeys {
-    /// Checks a snapshot, and reads the keys with a prefix as of its last revision.
+    /// Checks a backup, and reads the keys with a prefix as of its last revision.
     pub(crate) fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
         backup::status(path).map_err(failure)?;
         let mut keys = Self {

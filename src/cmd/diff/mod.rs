@@ -1,4 +1,4 @@
-//! `diff`: compares the keys of two revisions, two clusters, or a snapshot and a cluster.
+//! `diff`: compares the keys of two revisions, two clusters, or a backup and a cluster.
 
 mod backup_keys;
 

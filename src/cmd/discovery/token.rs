@@ -16,7 +16,6 @@ pub(crate) struct TokenArg {
     args: Vec<OsString>,
 }
 
-/// A token, and the client of its discovery service.
 pub(crate) struct TokenSession {
     pub token: String,
     pub session: Session,

@@ -8,10 +8,11 @@ use super::{
 };
 use crate::cmd::support::cluster::{overview, view::View};
 
-/// Entries that a member may be behind. etcd refuses writes at 5,000.
+/// A member that is this many entries behind causes a warning. etcd refuses writes at 5,000.
 const LAG_WARNING: u64 = 1000;
 const LAG_CRITICAL: u64 = 5000;
-/// Difference between clocks, in seconds. Source: etcd's own warning.
+/// Clocks that differ by this many seconds cause a warning.
+/// Source: etcd 3.7, `server/etcdserver/api/rafthttp/probing_status.go`.
 const SKEW_WARNING: f64 = 1.0;
 
 pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {

@@ -18,7 +18,7 @@ pub(crate) struct Finding {
     pub verdict: Verdict,
 }
 
-/// Evidence and its rating. The worst condition that holds decides on severity and remedy.
+/// What a check has measured, and its rating. The worst condition that holds sets severity and remedy.
 #[derive(Debug)]
 pub(crate) struct Verdict {
     pub severity: Severity,

@@ -34,7 +34,7 @@ pub(crate) struct Facts {
     /// Times of requests that the member answers alone, and of those that pass through the log.
     pub round_trips: Vec<f64>,
     pub commits: Vec<f64>,
-    /// The least and the most that the member's clock is ahead of ours.
+    /// Lower and upper bound of the time by which the member's clock is ahead of ours.
     pub clock_offset: Option<(f64, f64)>,
     /// TLS files with the time until they expire.
     pub certificates: Vec<(String, f64)>,
@@ -117,7 +117,7 @@ async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result
         let second = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(date.as_bytes())?.as_second() as f64;
         (least, most) = (least.max(second - now()), most.min(second + 1.0 - sent));
         if Instant::now() >= end {
-            // The bounds cross if the server has reused an old date.
+            // The bounds are in the wrong order if the server has sent a cached date.
             return Ok((least.min(most), most.max(least)));
         }
         sleep(SAMPLE_INTERVAL).await;
@@ -129,7 +129,8 @@ fn command_line(page: &str) -> anyhow::Result<Vec<String>> {
     Ok(serde_json::from_value(variables["cmdline"].clone())?)
 }
 
-/// Quorate reports all its TLS files. Of etcd, only the client port's certificate is visible.
+/// Returns the time until each certificate expires. Quorate reports all its TLS files. Of etcd,
+/// only the client port's certificate is visible.
 async fn certificates(connector: &Connector, metrics: &Metrics, within: Duration) -> anyhow::Result<Vec<(String, f64)>> {
     let reported = metrics.series("quorate_tls_expiry_timestamp_seconds");
     let mut files: Vec<_> =

@@ -11,7 +11,7 @@ const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 const PEER_ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";
 const DAY: f64 = 86_400.0;
 
-/// Returns `None` if a measurement is missing.
+/// A check of one member. It returns `None` if a measurement is missing.
 type Check = fn(&Facts) -> Option<Verdict>;
 
 const CHECKS: [(&str, Check); 6] = [

@@ -1,6 +1,5 @@
 //! Looks up values in a member's `/metrics` page.
 
-/// The text of the page.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Metrics(pub String);
 
@@ -15,7 +14,7 @@ impl Metrics {
         self.series(name).next().map(|(_, value)| value)
     }
 
-    /// Returns the mean of what a series of a histogram has observed after an earlier page.
+    /// Returns the mean of the values that a histogram has recorded since the `earlier` page.
     pub(crate) fn mean_since(&self, earlier: &Self, name: &str, labels: &str) -> Option<f64> {
         let growth = |part| {
             let name = format!("{name}_{part}{labels}");

@@ -59,8 +59,6 @@ enum SnapshotVerb {
 }
 
 impl Cli {
-    /// # Errors
-    /// Those of the command; an unknown output format.
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let format = Format::by_name(&self.write_out);
         let output = Output::new(format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?, false);

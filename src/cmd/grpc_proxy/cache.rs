@@ -16,7 +16,7 @@ use super::wire::CallerMetadata;
 const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// A caller and its encoded request.
+/// The key of a cache entry: the client's credentials and its encoded request.
 pub(crate) type Name = (CallerMetadata, Bytes);
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(crate) struct Cache {
 
 struct Entry {
     keys: Keys,
-    /// The number of the miss that reserved it.
+    /// The number of the cache miss that reserved this entry.
     ticket: u64,
     reserved_at: Instant,
     response: Option<Bytes>,
@@ -40,7 +40,7 @@ struct Entry {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Lookup {
     Hit(Bytes),
-    /// Has the ticket for [`Cache::fill`].
+    /// The response is not cached. The number identifies the reservation for [`Cache::fill`].
     Miss(u64),
 }
 
@@ -112,7 +112,8 @@ impl Cache {
         self.remove(|_| true);
     }
 
-    /// Removes the older half at a time, so that most reads need no search.
+    /// Removes the older half of the entries when a limit is exceeded. Doing so in bulk spares most
+    /// reads a search for the oldest entry.
     fn keep_limits(&mut self) {
         while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
             let middle = self.entries.values().map(|entry| entry.ticket).min().unwrap_or(0).midpoint(self.misses);

@@ -19,11 +19,13 @@ use super::{
     wire::{Call, Responses, Unchanged},
 };
 
-/// Other services are refused, because the namespace does not know their keys.
+/// The gRPC packages that are forwarded. Others are refused, because the proxy could not add the
+/// namespace to their keys.
 const PACKAGES: [&str; 4] = ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb.", "/grpc.health.v1.Health/Check"];
-/// Headers that describe the client's bytes, not those that the proxy sends and understands.
+/// Headers that are not forwarded. They describe the client's encoding, which is not the proxy's.
 const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accept-encoding"];
-/// Bytes by which a request may exceed the limit and still get the error that Go's clients know.
+/// A request that exceeds the limit by up to this many bytes is still read. It can then be refused
+/// with the error that Go's clients expect.
 const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 
 pub(crate) async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
@@ -79,7 +81,8 @@ async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) ->
     Ok(responses.map(move |response| namespace.response(&method, response?)).boxed())
 }
 
-/// Checks a method's path. etcd's TLS port reads `%50ut` as `Put`, which would bypass the namespace.
+/// Whether a path is forwarded. Only plain method names are, so that the proxy and the member agree
+/// on which method is called.
 fn is_forwarded(path: &str) -> bool {
     !path.contains('%') && PACKAGES.iter().any(|package| path.starts_with(package))
 }
@@ -109,7 +112,8 @@ async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Stat
     }
 }
 
-/// Forwards a stream of renewals. The client gets the headers at once, since some wait for them.
+/// Forwards a stream of lease renewals. The headers are sent at once, because some clients wait for
+/// them before their first request.
 fn keep_alive(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Responses {
     // An error means that the client is gone.
     let requests = requests.scan((), |(), request| ready(request.ok())).boxed();

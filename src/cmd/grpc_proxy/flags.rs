@@ -166,7 +166,8 @@ impl Flags {
         ensure!(registers == (self.resolver_ttl > 0), "--resolver-prefix and a positive --resolver-ttl must be given together");
         ensure!(!registers || !self.advertise_client_url.is_empty(), "--resolver-prefix needs --advertise-client-url");
         ensure!(!self.auto_tls || self.self_signed_cert_validity > 0, "--self-signed-cert-validity must be at least 1");
-        // If it were ignored, writes would not invalidate the keys that other proxies have leased.
+        // Ignoring this flag would be unsafe: writes would not invalidate keys that other proxies
+        // have leased.
         ensure!(self.experimental_leasing_prefix.is_empty(), "--experimental-leasing-prefix is not supported");
         if self.enable_pprof {
             tracing::warn!("--enable-pprof has no effect");

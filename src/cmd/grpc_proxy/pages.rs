@@ -33,7 +33,7 @@ pub(crate) async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
     response
 }
 
-/// Tries a linearizable read. A refusal for a missing login is an answer too.
+/// Tries a linearizable read. A member that refuses it for a missing login counts as healthy.
 async fn check_health(proxy: &Proxy) -> Result<(), String> {
     let request = encode(&RangeRequest { key: "health".into(), ..RangeRequest::default() });
     match tokio::time::timeout(DIAL_TIMEOUT, proxy.upstream.unary(&Call::new(RANGE), request)).await {

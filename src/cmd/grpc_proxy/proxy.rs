@@ -4,7 +4,6 @@ use super::{cache, flags::Flags, namespace, upstream, watch};
 use parking_lot::Mutex;
 use std::sync::{Arc, atomic::AtomicI64};
 
-/// What all calls share.
 pub(crate) struct Proxy {
     pub flags: Flags,
     pub upstream: upstream::Upstream,

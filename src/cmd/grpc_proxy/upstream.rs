@@ -39,16 +39,16 @@ use crate::cmd::support::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_e
 use quorate_core::security::tls::connect::Connector;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A member that does not answer a check in this time is left, if another one answers.
+/// If the member in use does not answer a check within this time, the proxy tries another one.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before a call or a check is repeated.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// etcd's servers close connections that ping more often.
+/// Least time between keep-alive pings. etcd's servers close connections that ping more often.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
-/// Watches use these connections in turn, because members limit the streams of each.
+/// Connections for watches to one member. Several are needed, because each has a limit of streams.
 const WATCH_CONNECTIONS: usize = 16;
-/// Unread bytes of one call. The connection's window is 1,024 times larger, so that stalled clients
-/// do not block the others.
+/// Limit of unread bytes in one call. The connection's window is 1,024 times larger, so that
+/// stalled clients do not block the others.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
@@ -225,7 +225,7 @@ impl MemberConnections {
     }
 }
 
-/// Hides the stream's lifetime. With it, the compiler cannot prove that a call is `Send`.
+/// Wraps a stream to hide its lifetime. Otherwise the compiler cannot prove that a call is `Send`.
 struct Requests(BoxStream<'static, Bytes>);
 
 impl stream::Stream for Requests {
@@ -236,7 +236,7 @@ impl stream::Stream for Requests {
     }
 }
 
-/// Gives a lost connection the code that clients know for it.
+/// Converts the error of a lost connection to the gRPC code that clients expect for it.
 pub(crate) fn for_client(status: Status) -> Status {
     if status.message() == tonic::TimeoutExpired(()).to_string() {
         Status::deadline_exceeded("context deadline exceeded")

@@ -22,12 +22,12 @@ pub(crate) type Responses = BoxStream<'static, Result<Bytes, Status>>;
 /// A call without its messages.
 #[derive(Clone)]
 pub(crate) struct Call {
-    /// `/package.Service/Method`.
+    /// The method's path: `/package.Service/Method`.
     pub path: String,
     pub metadata: MetadataMap,
 }
 
-/// The metadata that can change a response. Calls share responses only if it is equal.
+/// The metadata that can change a response. Calls share responses only if this metadata is equal.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CallerMetadata([Option<Vec<u8>>; 3]);
 
@@ -103,7 +103,7 @@ impl Decoder for Unchanged {
     }
 }
 
-/// Buffers begin small, because most streams are idle watches.
+/// Returns settings for small initial buffers, because most streams are idle watches.
 fn small_buffers() -> BufferSettings {
     BufferSettings::new(256, 32 * 1024)
 }

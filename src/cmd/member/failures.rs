@@ -52,7 +52,6 @@ const STALE_VIEW: [&str; 4] = [
     "etcdserver: can only promote a learner member",
 ];
 
-/// Classifies the failure of a request.
 pub(crate) fn classify(error: &RpcError) -> FailureKind {
     let (RpcError::Status(status) | RpcError::Login(status)) = error else { return FailureKind::Transient };
     let message = status.message();

@@ -39,11 +39,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// Attempts to move leadership. After that, the leader is removed while it leads.
 const LEADER_MOVES_MAX: u32 = 3;
-/// Servers refuse changes until their connections are five seconds old. After this time, the
-/// cluster is not just starting any more.
+/// Servers refuse changes until their peer connections are five seconds old. A refusal that lasts
+/// this long has another cause than a recent start.
 const UNHEALTHY_FOR_SECS: u64 = 15;
 
-/// Options of a guided change.
 #[derive(Clone, Debug)]
 pub(crate) struct Options {
     /// Print the steps without executing them.
@@ -301,8 +300,8 @@ impl GuidedChange {
         let lasting = since.elapsed() >= Duration::from_secs(UNHEALTHY_FOR_SECS);
         match failures::classify(&error) {
             FailureKind::Transient => Ok(()),
-            // The next status may show which member has these peer URLs. After the second refusal
-            // it has not.
+            // The first time, a new status may show which member has these peer URLs. A second such
+            // refusal is final.
             FailureKind::StaleView if fresh => Ok(()),
             // A lasting refusal is caused by members that are down.
             FailureKind::Unhealthy if !lasting || describe::unhealthy(view).is_empty() => Ok(()),

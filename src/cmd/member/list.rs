@@ -50,8 +50,8 @@ impl Args {
     }
 }
 
-/// Without a quorum, the list of any reachable member is used: then it is especially important to
-/// see which members are there.
+/// Prints the members with their status. Without a quorum, the list of any reachable member is
+/// used, because the operator needs it most then.
 async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
     let output = context.output()?;
     if output.format() == Format::Protobuf {

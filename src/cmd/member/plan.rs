@@ -24,8 +24,8 @@
 
 use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, View, VoteCount};
 
-/// A learner is promoted when it lags by at most this many entries. The leader keeps as many for
-/// members that lag, so that no snapshot is needed. Source: etcd's catch-up entries.
+/// A learner is promoted when it lags by at most this many entries. The leader keeps as many
+/// entries for members that lag. Source: etcd 3.7, `server/etcdserver/server.go`.
 pub(crate) const CATCH_UP_LAG_MAX: u64 = 5000;
 /// Failed checks in a row after which a member counts as down. One lost response must not decide
 /// the order of the steps.
@@ -34,11 +34,10 @@ pub(crate) const DOWN_AFTER_CHECKS: u32 = 3;
 /// have it.
 pub(crate) const UNASSIGNED_ID: u64 = u64::MAX;
 
-/// A member to add.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NewMember {
     pub name: String,
-    /// In ascending order.
+    /// Sorted in ascending order.
     pub peer_urls: Vec<String>,
     /// Whether it is to become a voter, or to stay a learner.
     pub votes: bool,
@@ -106,7 +105,7 @@ pub(crate) enum Obstacle {
     /// Some of the peer URLs belong to another member.
     #[error("the peer URL {url} belongs to member {who}")]
     UrlTaken { url: String, who: String },
-    /// Servers allow one learner by default, and do not report their limit.
+    /// Another learner exists. Servers allow one by default, and do not report their limit.
     #[error("{learner} is a learner, so the cluster may refuse the new member after {old} is removed")]
     OtherLearner { learner: String, old: String },
     /// Neither the old member nor the new one exists.

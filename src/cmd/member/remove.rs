@@ -20,8 +20,8 @@ use crate::cmd::support::{
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use std::{ffi::OsString, time::Duration};
 
-/// An unknown member with at least this many hexadecimal digits is taken to be removed already. Ids
-/// have sixteen digits without leading zeros.
+/// An unknown argument with at least this many hexadecimal digits counts as the id of a removed
+/// member. Ids have up to 16 digits, because leading zeros are omitted.
 const ID_DIGITS_MIN: usize = 12;
 
 const GUIDED: &str = "Shows the quorum before and after the removal. A removal that would lose the quorum is refused. Leadership is \

@@ -39,7 +39,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (cluster, data_dir) = (self.member.cluster()?, self.member.data_dir());
-        // Removed with the snapshot when the command ends.
+        // This directory and the backup in it are removed when the command ends.
         let scratch;
         let from = if self.args.is_empty() {
             if cluster.members.len() > 1 {

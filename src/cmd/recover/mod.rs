@@ -54,8 +54,6 @@ enum Verb {
 }
 
 impl Cli {
-    /// # Errors
-    /// Those of the subcommand.
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         match self.verb {
             Verb::Plan(args) => args.run(),

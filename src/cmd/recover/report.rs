@@ -14,7 +14,7 @@ pub(crate) enum Format {
     Json,
 }
 
-/// The texts of these errors include their causes.
+/// Converts an error. Its text already includes its causes, so they are not printed again.
 pub(crate) fn failure(error: RecoveryError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }

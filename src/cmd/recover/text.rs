@@ -159,7 +159,7 @@ fn list_of(name: &str, urls: &str) -> String {
     urls.split(',').map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",")
 }
 
-/// The place of the new directories: next to the old ones.
+/// Returns the paths of the new directories, which are next to the old ones.
 fn recovered_place(from: &DataPaths) -> DataPaths {
     let beside = |path: &PathBuf| {
         let mut name = path.as_os_str().to_owned();

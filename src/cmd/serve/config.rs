@@ -23,11 +23,11 @@ use quorate_core::{
     security::tls::TlsSettings,
 };
 
-/// Above this a warning is logged: very large requests delay all others.
+/// A larger `--max-request-bytes` causes a warning: very large requests delay all others.
 const REQUEST_BYTES_WARN: u64 = 10 * 1024 * 1024;
 /// A protobuf message is limited to 2 GiB. This leaves space for the message around the request.
 const REQUEST_BYTES_CAP: u64 = 1 << 30;
-/// Above this a warning is logged: a large database takes long to send and to copy.
+/// A larger space quota causes a warning: a large database takes long to send and to copy.
 const QUOTA_BYTES_WARN: i64 = 8 * 1024 * 1024 * 1024;
 /// Longest election timeout, in milliseconds. With a longer one, a dead leader would not be
 /// replaced soon enough.
@@ -76,8 +76,7 @@ pub(crate) fn server_config(settings: &Settings, warnings: &mut Vec<String>) -> 
     refuse_unbuilt(settings, warnings)?;
     let mut server = config_without_tls(settings, warnings)?;
     (server.client_tls, server.peer_tls) = tls::settings(settings, &server, warnings)?;
-    // A used data directory has the cluster's members, which may have changed since. Then these
-    // flags are ignored.
+    // A data directory that was used before has the current members. Then these flags are ignored.
     if server.cluster_source == ClusterSource::Listed && !server.has_data() {
         check_bootstrap(&server)?;
     }
@@ -216,7 +215,7 @@ fn refuse_leftover(settings: &Settings) -> Result<(), ConfigError> {
     }
 }
 
-/// Refuses flags that are not built, and warns of flags without effect.
+/// Refuses flags that are not supported, and warns of flags without effect.
 fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
     for (flag, value) in settings.given() {
         if *value == flag.default_value() {
@@ -239,7 +238,7 @@ fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(),
     Ok(())
 }
 
-/// A list in which `*` means all. Returns an empty one then.
+/// Returns the names in a list flag, or an empty list if `*` allows all names.
 fn names_or_all(settings: &Settings, flag: &TypedFlag<List>) -> Vec<String> {
     match settings.get(flag) {
         all if all.iter().any(|name| name == "*") => Vec::new(),

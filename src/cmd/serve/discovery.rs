@@ -17,7 +17,6 @@ use quorate_core::{
     startup::discovery::registry,
 };
 
-/// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum DiscoveryFlagError {
     #[error("--{first} and --{second} both define the initial members; give one of them")]

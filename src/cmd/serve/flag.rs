@@ -1,8 +1,7 @@
-//! The definition of a flag: name, type, default, key in the configuration file, and whether it
-//! works here.
+//! The definition of a flag: its name, type, default, key in the configuration file, and support.
 //!
-//! [`super::flags`] lists all flags. Parsing, environment variables, the configuration file, the
-//! help text and the clap command are made from that one list.
+//! [`mod@super::flags`] lists all flags. Parsing, environment variables, the configuration file,
+//! the help text and the clap command are made from that one list.
 
 use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
 
@@ -64,10 +63,9 @@ pub(crate) struct Flag {
     pub help: &'static str,
 }
 
-/// Whether a flag works here.
+/// Whether Quorate supports a flag.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Support {
-    /// It works.
     Built,
     /// Accepted and checked, but without effect on this server, for this reason.
     NoEffect(&'static str),

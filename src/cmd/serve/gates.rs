@@ -3,7 +3,7 @@
 use super::error::ConfigError;
 use crate::cmd::support::gotext::parse_bool;
 
-/// How a feature gate is supported here.
+/// Whether Quorate supports a feature gate.
 enum Support {
     /// Changes the server's configuration.
     Works,

@@ -1,4 +1,4 @@
-//! The help text and the clap command, both made from [`super::flags`].
+//! The help text and the clap command, both made from [`mod@super::flags`].
 
 use std::fmt::Write;
 
@@ -51,7 +51,7 @@ pub(crate) fn command() -> Command {
     Command::new("serve").about("Run a server").disable_version_flag(true).args(args)
 }
 
-/// The same with the flags that are accepted but not shown, for reading the command line.
+/// Returns [`command`] with the hidden flags added, for reading the command line.
 pub(crate) fn parser() -> Command {
     command().args(flags::IGNORED.iter().map(arg))
 }

@@ -2,15 +2,15 @@
 //!
 //! ```text
 //! settings   command line ─┐
-//! env        variables ────┼─► Settings ─► config ─► ServerConfig ─► core::startup::run
+//! env        variables ────┼─► Settings ─► config ─► ServerConfig ─► startup::run
 //! file       YAML ─────────┘                 └─────► LogConfig ────► logging
 //! ```
 //!
-//! - [`flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
+//! - [`mod@flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
 //!   [`help`] prints them.
 //! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`] and
 //!   [`gates`] for their groups of flags.
-//! - [`signals`] stops the server, [`notify`] reports to systemd that it is ready.
+//! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
 //!
 //! Exit codes: 0 after a normal stop, for help and for the version; 2 for a mistake on the command
 //! line, with the usage; 1 for everything else, with one line on stderr and in the log.

@@ -8,10 +8,10 @@ use std::{
 
 use rustix::io::{FdFlags, fcntl_setfd};
 
-/// Replaces the program by itself, with the same arguments. Returns only if that fails.
+/// Executes the program again in this process, with the same arguments. Returns only if that fails.
 pub(crate) fn restart() -> io::Error {
     let mut args = env::args_os();
-    // An upgrade may have replaced the file.
+    // If an upgrade has replaced the program's file, the running program is used again.
     let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
     match close_files_on_exec() {
         Ok(()) => Command::new(program).arg0(args.next().unwrap_or_default()).args(args).exec(),
@@ -19,7 +19,8 @@ pub(crate) fn restart() -> io::Error {
     }
 }
 
-/// The storage libraries leave their files open for a new program. Their space could never be freed.
+/// Marks all files to be closed at the restart. The storage libraries do not, so the space of
+/// deleted files could never be freed.
 fn close_files_on_exec() -> io::Result<()> {
     for entry in fs::read_dir("/dev/fd")? {
         if let Ok(number @ 3..) = entry?.file_name().to_string_lossy().parse() {

@@ -1,6 +1,6 @@
 //! The value of every flag and where it came from: command line before environment before default.
 //!
-//! [`command_line`] reads the command line, [`flags`] lists all flags.
+//! [`command_line`] reads the command line, [`mod@flags`] lists all flags.
 
 use std::{collections::BTreeMap, ffi::OsString};
 

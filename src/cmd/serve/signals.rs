@@ -9,8 +9,7 @@ use tokio::{
 
 use quorate_core::startup::Stop;
 
-/// By the convention of shells, a process ended by a signal has this plus the signal's number as
-/// its exit code.
+/// By the convention of shells, a process ended by a signal exits with this plus the signal's number.
 const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// Stops the server at the first signal. Runs on a separate thread, because the server's threads

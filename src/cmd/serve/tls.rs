@@ -57,7 +57,6 @@ const PEER_PORT: PortFlags = PortFlags {
     auto_dir: "fixtures/peer",
 };
 
-/// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum TlsFlagError {
     #[error("--{given} needs --{missing} too")]
@@ -77,7 +76,7 @@ pub(crate) enum TlsFlagError {
     Protocols(#[from] TlsError),
 }
 
-/// Dates after the year 9999 cannot be encoded in a certificate. This limit is well below.
+/// Longest validity of a generated certificate. Dates after the year 9999 cannot be encoded.
 const YEARS_MAX: u64 = 1000;
 
 /// The TLS settings of the client port and the peer port.
@@ -237,7 +236,7 @@ fn warn_of_unused_names(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings
 }
 
 /// Whether the members' certificates are issued for the discovery domain instead of their own
-/// names. Source: etcd.
+/// names. Source: etcd 3.7, `server/embed/config.go`.
 fn server_name_by_domain(server: &ServerConfig) -> bool {
     matches!(server.cluster_source, quorate_core::config::ClusterSource::Srv(_))
         && server.initial_advertise_peer_urls.iter().any(|url| url.starts_with("https://"))

@@ -8,12 +8,12 @@ use super::{flags, settings::Settings};
 use crate::cmd::support::gotext::{from_nanos, parse_nanos};
 use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
-/// The costs that bcrypt supports. Others mean the default. Source: etcd.
+/// The costs that bcrypt supports. Other values mean the default.
+/// Source: etcd 3.7, `server/auth/store.go`.
 const BCRYPT_COSTS: std::ops::RangeInclusive<u64> = 4..=31;
-/// Default validity of a JWT. Source: etcd.
+/// Default validity of a JWT. Source: etcd 3.7, `server/auth/options.go`.
 const JWT_TTL: Duration = Duration::from_secs(300);
 
-/// An error in these flags.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum UserFlagError {
     #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
@@ -75,7 +75,7 @@ fn jwt<'a>(options: impl Iterator<Item = &'a str>, warnings: &mut Vec<String>) -
             "pub-key" => &mut public_key,
             "priv-key" => &mut private_key,
             "ttl" => &mut ttl,
-            // As in etcd.
+            // As in etcd, an unknown option causes only a warning.
             _ => {
                 warnings.push(format!("--auth-token: there is no option {name}; it has no effect"));
                 continue;

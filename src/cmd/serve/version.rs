@@ -2,7 +2,7 @@
 
 use quorate_core::limits;
 
-/// The four lines. Installers read the first one before every start.
+/// Returns the four lines. Installers read the first one before every start.
 pub(crate) fn text() -> String {
     format!(
         "etcd Version: {}\nGit SHA: quorate-{}\nGo Version: none\nGo OS/Arch: {}/{}\n",

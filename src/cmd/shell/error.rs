@@ -2,7 +2,6 @@
 
 use crate::cmd::support::error::{CliError, Kind};
 
-/// A mistake in a statement.
 pub(crate) fn invalid(text: impl Into<String>) -> CliError {
     CliError::new(Kind::InvalidInput, text)
 }

@@ -28,7 +28,7 @@ pub(crate) struct Helper {
     commands: Command,
     client: Client,
     prefix: Bytes,
-    /// Each variable, alone and with each of its fields.
+    /// The names to complete: each variable, alone and with each of its fields.
     variables: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ impl Helper {
         Ok(Self { commands: scope.commands.clone(), client, prefix: Bytes::new(), variables: Vec::new() })
     }
 
-    /// Takes over the prefix and the variables.
+    /// Copies the current prefix and the variable names from the shell.
     pub(crate) fn update(&mut self, scope: &Scope) {
         self.prefix = scope.prefix.clone();
         self.variables.clear();

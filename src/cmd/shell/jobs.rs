@@ -27,7 +27,7 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// Further watches and leases are refused.
+/// Limit of background jobs. Further watches and leases are refused.
 const JOBS_MAX: usize = 100;
 
 /// Prints lines without disturbing the prompt.

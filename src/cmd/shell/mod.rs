@@ -34,7 +34,7 @@ use std::{
 };
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
-/// A longer statement in a script is refused.
+/// Longest accepted statement in a script.
 const STATEMENT_BYTES_MAX: usize = 16 << 20;
 
 /// Run commands interactively, or from a script

@@ -16,7 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 type Editor = rustyline::Editor<Helper, FileHistory>;
 
-/// Older lines are forgotten.
+/// Limit of lines in the history. The oldest ones are removed.
 const HISTORY_LINES_MAX: usize = 5000;
 /// Lines with these texts may have credentials, and stay out of the history.
 const SECRET: [&str; 6] = ["password", "--user", "-from-user", "-dest-user", "-discovery-user", "jwt-token"];

@@ -59,7 +59,8 @@ impl Scope {
             } else if matches!(word.first(), Some(&(b'-' | DATA_MARK))) && !token.text.starts_with('-') {
                 word.insert(0, DATA_MARK);
             }
-            // The value in `--flag=value` loses a mark below, too.
+            // One leading mark is removed from every value after parsing. So a value in
+            // `--flag=value` that begins with this byte gets a second one.
             let value_at = word.iter().position(|byte| *byte == b'=').filter(|_| token.text.starts_with('-')).map(|at| at + 1);
             if let Some(at) = value_at.filter(|at| word.get(*at) == Some(&DATA_MARK)) {
                 word.insert(at, DATA_MARK);
@@ -96,7 +97,7 @@ impl Scope {
         Ok(if self.begins_with_key(token) { word } else { self.key(&word) })
     }
 
-    /// An empty variable in a prefix selects more keys than the script means.
+    /// Refuses an empty variable in a prefix, which would select more keys than the script means.
     fn refuse_empty_variables(&self, token: &Token<'_>) -> Result<(), CliError> {
         let mut names = token.text.split('$').skip(1).map(|rest| split_name(rest).0);
         match names.find(|name| self.variable(name).is_ok_and(|value| value.is_empty())) {

@@ -1,4 +1,4 @@
-//! `snapshot`: saves snapshots, and works with their files. Only `save` connects to a server.
+//! `snapshot`: saves backups and works with their files. Only `save` connects to a server.
 
 pub(crate) mod hashkv;
 mod new_member;

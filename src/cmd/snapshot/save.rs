@@ -44,11 +44,11 @@ impl Args {
     }
 }
 
-/// Saves a snapshot. Returns the version of the server. As in etcdctl, there is no time limit
+/// Saves a backup. Returns the version of the server. As in etcdctl, there is no time limit
 /// unless `--command-timeout` is given.
 ///
 /// # Errors
-/// If the server cannot be reached or sends no complete snapshot, or the file cannot be written.
+/// If the server cannot be reached or sends no complete backup, or the file cannot be written.
 pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
     let client = Client::new(&context.global)?;
     let deadline = context.line.has("command-timeout").then(|| client.deadline());

@@ -11,7 +11,7 @@ pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliE
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
 }
 
-/// The texts of these errors include their causes.
+/// Converts an error. Its text already includes its causes, so they are not printed again.
 pub(crate) fn failure(error: BackupError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }

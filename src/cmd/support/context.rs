@@ -32,7 +32,8 @@ pub(crate) struct Session {
 }
 
 impl Context {
-    /// Adapts the flags to the program. etcdctl waits for servers, and prints no rows.
+    /// Creates the context. As `etcdctl`, it waits for unreachable servers and has no `--output` or
+    /// `--decode`. As `quorate`, it fails at once unless `--command-timeout` is given.
     pub(crate) fn new(personality: Personality, global: Global, line: Line) -> Self {
         let global = match personality {
             Personality::Quorate => Global { fails_fast: !line.has("command-timeout"), explains_timeouts: true, ..global },

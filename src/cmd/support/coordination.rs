@@ -1,10 +1,10 @@
 //! Acquiring a lock or an election under a lease: what `lock` and `elect` share.
 //!
 //! 1. A lease is granted and renewed for as long as the command runs.
-//! 2. One call waits on the server until the lock is acquired or the election won. The server gives
-//!    up the place in the queue when the call ends.
-//! 3. When the connection is lost, the server may give up the place at any later moment. So the old
-//!    place is not used again: its lease is revoked, and a new lease gets a new place at the end of
+//! 2. One call waits on the server until the lock is acquired or the election won. The server
+//!    removes the client's entry from the queue when the call ends.
+//! 3. When the connection is lost, the server may remove the entry at any later moment. So the old
+//!    entry is not used again: its lease is revoked, and a new lease gets a new entry at the end of
 //!    the queue.
 
 use super::{
@@ -20,8 +20,8 @@ use std::{pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
 
-/// Default time to live of a lease: how long an unreachable leader blocks the next one. Source:
-/// etcdctl 3.7.
+/// Default time to live of a lease: how long an unreachable leader blocks the next one.
+/// Source: etcd 3.7, `client/v3/concurrency/session.go`.
 pub(crate) const DEFAULT_TTL_SECS: i64 = 60;
 /// Pause between attempts to revoke the old lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -35,14 +35,14 @@ pub(crate) struct Lease<'c> {
 }
 
 impl<'c> Lease<'c> {
-    /// # Errors
-    /// The server refuses to grant a lease, or does not respond in time.
+    /// Grants a lease. Fails if the server refuses, or does not respond in time.
     async fn grant(client: &'c Client, ttl: i64, dial_timeout: Duration) -> Result<Self, CliError> {
         let request = LeaseGrantRequest { ttl, id: 0 };
         let grant =
             client.call(Retry::AtMostOnce, request, async |connection, request| connection.lease().lease_grant(request).await);
         let id = grant.await?.id;
-        // The first renewal may take as long as the lease lives. A second is added to this.
+        // The first renewal may take as long as the lease lives. The renewal adds one second to
+        // this limit, so one is subtracted here.
         let patience = dial_timeout.max(Duration::from_secs(ttl.unsigned_abs().saturating_sub(1)));
         Ok(Self { client, id, renewals: Box::pin(lease::renew_until_expired(client, id, patience, |_| Ok(()))), is_lost: false })
     }
@@ -69,7 +69,7 @@ impl<'c> Lease<'c> {
         if self.is_lost { Ok(()) } else { self.try_revoke().await }
     }
 
-    /// Revokes the lease, with retries for as long as it may live. Otherwise the old place would
+    /// Revokes the lease, with retries for as long as it may live. Otherwise the old entry would
     /// stay in the queue ahead of the new one.
     async fn revoke_with_retries(self, ttl: i64) -> Result<(), CliError> {
         let until = Instant::now() + Duration::from_secs(ttl.unsigned_abs());
@@ -149,7 +149,7 @@ where
             Ended::BySignal => Some(CliError::new(Kind::General, "context canceled")),
         };
         if let Some(error) = error {
-            // If the revocation fails, the place is given up when the lease expires.
+            // If the revocation fails, the queue entry is removed when the lease expires.
             drop(lease.revoke().await);
             return Err(error);
         }
@@ -173,9 +173,6 @@ fn refusal(status: &Status) -> CliError {
 }
 
 /// Reads one key.
-///
-/// # Errors
-/// Refusals by the server.
 pub(crate) async fn get_key(client: &Client, key: bytes::Bytes) -> Result<RangeResponse, CliError> {
     let request = RangeRequest { key, ..RangeRequest::default() };
     Ok(client.call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await).await?)

@@ -1,6 +1,6 @@
 //! Errors of commands: a kind that decides the exit code, the cause, and a remedy if one is known.
 //!
-//! The exit codes are etcdctl's, and 7 and 130. [`CliError::report`] prints every failure.
+//! We add the exit codes 7 and 130 to etcdctl's. [`CliError::report`] prints every failure.
 
 use std::{fmt, io, io::Write, path::Path, process::ExitCode};
 
@@ -68,7 +68,6 @@ pub(crate) struct CliError {
 }
 
 impl CliError {
-    /// A failure with a text.
     pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
         Self { kind, cause: Some(anyhow::Error::msg(text.into())), hint: None }
     }
@@ -78,7 +77,6 @@ impl CliError {
         Self { kind, cause: Some(cause.into()), hint: None }
     }
 
-    /// Wrong arguments.
     pub(crate) fn bad_args(text: impl Into<String>) -> Self {
         Self::new(Kind::BadArgs, text)
     }
@@ -111,7 +109,6 @@ impl CliError {
         Self { cause: Some(anyhow::Error::msg(text)), ..self }
     }
 
-    /// The class of this failure.
     pub(crate) fn kind(&self) -> Kind {
         self.kind
     }

@@ -17,7 +17,7 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 
-/// Pause after a broken stream. Source: etcd's client.
+/// Pause after a broken stream. Source: etcd 3.7, `client/v3/lease.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Renews the lease once, on a separate stream.
@@ -74,7 +74,7 @@ async fn renew_elsewhere(client: &Client, id: i64, delay: Duration) -> Option<Le
     }
     sleep(delay).await;
     client.fail_over("a renewal is overdue");
-    // The stream reports refusals.
+    // Errors are ignored here, because the stream gets the same refusal and reports it.
     client.call_until(Some(Instant::now() + delay), Retry::Idempotent, LeaseKeepAliveRequest { id }, renew_once).await.ok()
 }
 

@@ -8,7 +8,6 @@ use thiserror::Error;
 /// the system's resolver does not have, and for tests.
 pub(crate) const VARIABLE: &str = "QUORATE_RESOLVER";
 
-/// The environment variable is malformed.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{VARIABLE}={0:?} in the environment is not an address and port such as 127.0.0.1:53")]
 pub(crate) struct NameServerError(String);

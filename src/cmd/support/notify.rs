@@ -22,7 +22,7 @@ pub(crate) fn notify_ready() {
     }
 }
 
-/// A name with `@` is in the abstract namespace, which needs no file.
+/// Sends a message to the socket. A name that begins with `@` is in Linux's abstract namespace.
 fn send(socket: &OsStr, message: &[u8]) -> io::Result<()> {
     let address = match socket.as_bytes() {
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,

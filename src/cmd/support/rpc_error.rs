@@ -5,7 +5,8 @@
 
 use tonic::{Code, Status};
 
-/// Server messages that are printed without their code. Source: etcd 3.7's table of client errors.
+/// Server messages that are printed without their code.
+/// Source: etcd 3.7, `api/v3rpc/rpctypes/error.go`.
 const KNOWN: [&str; 57] = [
     "etcdserver: key is not provided",
     "etcdserver: key not found",

@@ -15,7 +15,7 @@ use quorate_core::config::{ListenAddress, ListenUrl, ParsedUrl, UrlAddress, UrlE
 pub(crate) enum UrlError {
     #[error(transparent)]
     NoUrl(#[from] NoUrl),
-    /// A name could resolve to several addresses, or to one of another machine.
+    /// The host is a DNS name. It could resolve to several addresses, or to one of another machine.
     #[error("expected an IP address or localhost in a URL to listen on, not a name: {0}")]
     ListenName(String),
 }

@@ -56,7 +56,6 @@ struct Stream {
 }
 
 impl<'c> Watcher<'c> {
-    /// No watches yet.
     pub(crate) fn new(client: &'c Client) -> Self {
         Self { client, entries: Vec::new(), stream: None, ready: VecDeque::new(), unsent: VecDeque::new(), warned: false }
     }
@@ -68,7 +67,6 @@ impl<'c> Watcher<'c> {
         watcher
     }
 
-    /// Adds a watch.
     pub(crate) fn add(&mut self, watch: Watch) {
         if let Some(stream) = &mut self.stream {
             stream.pending.push_back(self.entries.len());
@@ -80,7 +78,7 @@ impl<'c> Watcher<'c> {
     /// Requests a progress notification. It arrives as a reply without events.
     pub(crate) fn ask_progress(&mut self) {
         let request = WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) };
-        // A waiting request will be answered with the progress at that time.
+        // One queued request is enough, because it is answered with the progress at that later time.
         if !self.unsent.contains(&request) {
             self.unsent.push_back(request);
         }
@@ -260,7 +258,6 @@ pub(crate) fn cancellation(reply: &WatchResponse) -> CliError {
     CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
 }
 
-/// The reason of a cancelled watch.
 pub(crate) fn reason(reply: &WatchResponse) -> &str {
     match reply.cancel_reason.as_str() {
         _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,

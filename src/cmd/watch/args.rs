@@ -23,8 +23,7 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// # Errors
-    /// A range end without a key: exit code 128.
+    /// Refuses a range end without a key: exit code 128.
     pub(crate) fn check(&self) -> Result<(), CliError> {
         match (&self.key, &self.range_end) {
             (None, Some(end)) => {

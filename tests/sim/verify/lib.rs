@@ -14,7 +14,7 @@
 //! - [`model`] and [`watcher`]: small reference models of the store and of a watcher.
 //! - [`check`]: the checkers, one file for each kind of rule.
 //!
-//! Nothing here uses the server's code (`src/tidy.rs` enforces that), so a bug of the server cannot
+//! Nothing here uses the server's code (it is no dependency), so a bug of the server cannot
 //! hide in its checkers. The checkers do not depend on who recorded the history either.
 
 pub mod check;

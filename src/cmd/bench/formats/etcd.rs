@@ -130,8 +130,8 @@ fn summary(detail: &Detail, precise: bool, sample: bool) -> String {
     out + &errors(detail)
 }
 
-/// Returns the latency of each of [`PERCENTILES`]. As in etcd, no request counts for two of them,
-/// and the value is 0 if no request is left.
+/// Returns the latency of each of [`PERCENTILES`]. As in etcd, each percentile uses a slower
+/// request than the one before. Its value is 0 if there is no such request.
 fn percentiles(detail: &Detail) -> [f64; 8] {
     let mut index = 0;
     PERCENTILES.map(|percent| {

@@ -119,14 +119,14 @@ fn remarks(run: &Report) -> Vec<String> {
     remarks
 }
 
-/// The line ends where less than one request is slower.
+/// Returns the latency in milliseconds by percentile, as far as the number of requests allows.
 fn by_percentile(detail: &Detail) -> Points {
     let count = detail.count();
     let point = |nines: f64| Some((nines, detail.at(count - (count as f64 / 10f64.powf(nines)) as u64)? * 1e3));
     (0..=80).map_while(|step| point(f64::from(step) / 20.0)).collect()
 }
 
-/// The run covers only a part of its first and last slot, so they are left out.
+/// Returns the rate over time. The first and last slot are left out, because they are incomplete.
 fn rate_over_time(detail: &Detail) -> Points {
     let [_, whole @ .., _] = &detail.slots[..] else { return Vec::new() };
     periods(detail, whole).map(|(at, seconds, slot)| (at, slot.count as f64 / seconds)).collect()
@@ -148,7 +148,7 @@ fn table(columns: &[&str], rows: &str) -> String {
     format!("<div class='table'><table><thead><tr><th>{}\n{rows}</table></div>\n", columns.join("<th>"))
 }
 
-/// The row of side A begins a group and has its title.
+/// Returns the first cells of a table row. Only the row of side A has the title of the load.
 fn row_start(title: &str, side: &str) -> String {
     let (group, title) = if side == "A" { ("<tbody>", title) } else { ("", "") };
     format!("{group}<tr><td>{}<td class='{side}'>{side}", escape(title))

@@ -16,7 +16,7 @@ pub(crate) struct Curve {
 #[derive(Clone, Copy)]
 pub(crate) enum Across {
     Seconds,
-    /// 1 stands for the percentile 90, 2 for 99, and so on up to 4.
+    /// Percentiles by their number of nines: 1 is 90, 2 is 99, and 4 is 99.99.
     Nines,
 }
 

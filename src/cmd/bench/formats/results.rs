@@ -6,7 +6,6 @@ use crate::cmd::bench::{
 };
 
 pub(crate) const SIDE_NAMES: [&str; 2] = ["A", "B"];
-/// All that a command has measured.
 pub(crate) enum Results {
     /// One side with one round.
     Single(Side),

@@ -8,7 +8,6 @@ use prost::encoding::{WireType, encode_key, encode_varint, uint64};
 /// An encoded protobuf message. Fields are added by their numbers.
 pub(crate) struct Fields(Vec<u8>);
 
-/// Returns an empty message.
 pub(crate) fn fields() -> Fields {
     Fields(Vec::new())
 }

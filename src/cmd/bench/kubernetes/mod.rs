@@ -51,14 +51,14 @@ const MIX: [(RequestKind, &str, usize); 5] = [
     (RequestKind::GetPod, "Pod gets", 19),
     (RequestKind::ListPods, "Namespace lists", 1),
 ];
-/// Keys in a page of a client's list. Source: kubectl.
+/// Keys in one page of a client's list. This is the default of `kubectl get --chunk-size`.
 const PAGE_KEYS: i64 = 500;
-/// Event objects live for an hour, and those of one minute share a lease. Source: Kubernetes.
+/// As in Kubernetes, event objects live for an hour, and those of one minute share a lease.
 const EVENT_TTL: Duration = Duration::from_secs(3660);
 const LEASE_REUSE: Duration = Duration::from_secs(60);
 /// Clients that create the first objects.
 const SETUP_CLIENTS: usize = 64;
-/// Limits for typing errors.
+/// Upper limits that catch typing errors.
 const OBJECTS_MAX: usize = 10_000_000;
 const API_SERVERS_MAX: usize = 1000;
 

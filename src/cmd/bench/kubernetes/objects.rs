@@ -17,7 +17,7 @@ use crate::cmd::bench::keys::draw;
 
 const PODS_PER_DEPLOYMENT: u64 = 5;
 const PODS_PER_NAMESPACE: u64 = 50;
-/// The first pods have a random age up to this.
+/// The pods that exist at the start have a random age up to this limit.
 const AGE_SECONDS_MAX: u64 = 30 * 86_400;
 const WORDS: [&str; 24] = [
     "api", "audit", "billing", "cache", "cart", "catalog", "checkout", "export", "feed", "gateway", "identity", "index",
@@ -25,7 +25,7 @@ const WORDS: [&str; 24] = [
 ];
 const CONDITIONS: [&str; 5] = ["PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready"];
 
-/// The life of a pod.
+/// The stages in the life of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
     Pending,
@@ -35,7 +35,7 @@ pub(crate) enum Stage {
     Deleted,
 }
 
-/// A pod. Its content is derived from these numbers.
+/// A pod. Its whole stored value is derived from these fields.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pod {
     pub stage: Stage,
@@ -118,7 +118,8 @@ impl Pod {
         format!("{}-{}", self.app(), suffix(self.deployment, 10))
     }
 
-    /// Kubernetes adds 5 characters and repeats after a collision. With 8, collisions are too rare.
+    /// Returns the pod's name. Its random end has 8 characters (Kubernetes: 5), so that collisions
+    /// need no handling.
     fn name(&self) -> String {
         format!("{}-{}", self.replica_set(), suffix(self.own, 8))
     }
@@ -229,7 +230,6 @@ pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
     (format!("leases/kube-node-lease/{name}"), fields().with(1, metadata).with(2, spec).stored(API_VERSION, "Lease"))
 }
 
-/// A container of a deployment.
 struct Container {
     seed: u64,
     name: String,
@@ -315,7 +315,7 @@ fn node_name(node: u64) -> String {
     format!("ip-{}.compute.internal", node_address(node).replace('.', "-"))
 }
 
-/// The odd factor scatters the addresses without collisions.
+/// Returns a node's IP address. Multiplying by an odd number scatters addresses without collisions.
 fn node_address(node: u64) -> String {
     address((node + 1) * 0x9e_3779)
 }

@@ -130,7 +130,7 @@ impl SuiteArgs {
         cli.shared = Shared {
             endpoints: ours.endpoints.clone(),
             vs: theirs.endpoints.iter().map(ToString::to_string).collect(),
-            // Only connected members count in processor time and memory.
+            // Every member needs a connection, or its processor time and memory are not measured.
             connections: cli.shared.connections.max(self.members as usize),
             duration: shared.duration.or(Some(ROUND_DEFAULT)),
             total: shared.total.or(cli.shared.total),

@@ -21,7 +21,7 @@ use crate::cmd::bench::{
     wire::{Endpoint, Http2Connection, frame},
 };
 
-/// Limit of starts. Another program can take a free port before the server opens it.
+/// Attempts to start the cluster. Another program can take a free port before a server opens it.
 const STARTS_MAX: u32 = 3;
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ pub(crate) struct Servers {
     /// The version that the members report.
     pub version: String,
     members: Vec<Member>,
-    /// Dropped after the members.
+    /// The data of the members. Fields are dropped in order, so it is removed after they have ended.
     directory: TempDir,
 }
 
@@ -124,7 +124,8 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // The group includes the children of a wrapper script. Both calls fail only if it has ended.
+        // The process group includes the children of a wrapper script. Both calls fail only if the
+        // process has already ended.
         let _ = kill_process_group(Pid::from_child(&self.process), Signal::KILL);
         let _ = self.process.wait();
     }

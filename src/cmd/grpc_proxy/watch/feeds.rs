@@ -1,4 +1,4 @@
-//! The proxy's watches at the member, each with the watchers that it feeds.
+//! Feeds: the proxy's watches at the member. Each feed passes its responses to one or more watchers.
 
 use std::{
     collections::HashMap,
@@ -23,7 +23,8 @@ use crate::cmd::grpc_proxy::{
     wire::{CallerMetadata, decode, encode},
 };
 
-/// Bytes that may wait for a watcher, or one larger response. Then the watcher loses its feed.
+/// Limit of the bytes that are queued for a watcher; a single response may be larger. A watcher
+/// that exceeds it is removed from its feed.
 const QUEUE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Memory of a waiting response besides its contents.
 const RESPONSE_OVERHEAD_BYTES: usize = 512;
@@ -37,7 +38,7 @@ pub(crate) struct Feeds {
     responses_saved: AtomicU64,
 }
 
-/// Feeds with equal topics get the same events.
+/// What a feed watches. Feeds with equal topics get the same events, and so can be merged.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Topic {
     pub member: String,
@@ -46,7 +47,7 @@ pub(crate) struct Topic {
     pub request: Bytes,
 }
 
-/// How far a feed has got.
+/// The position of a feed in the history.
 #[derive(Clone, Copy)]
 pub(crate) struct Position {
     /// The feed will deliver all revisions from this one on.
@@ -106,7 +107,8 @@ impl Feeds {
         let (sender, receiver) = mpsc::unbounded_channel();
         let queues = [(id, Queue { sender, free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) })].into();
         self.change(&topic, |feeds| {
-            // The lock keeps the reader from publishing before its feed exists.
+            // The lock is held, so that the reader cannot publish a response before its feed is
+            // registered.
             let reader = tokio::spawn(Arc::clone(self).read(topic.clone(), id, responses)).abort_handle();
             feeds.push(Feed { id, position, queues, requests, reader });
             // The member may still cancel a watch that begins in the past, because of a compaction.
@@ -124,7 +126,7 @@ impl Feeds {
         self.topics.lock().retain(|topic, _| topic.member == member);
     }
 
-    /// Returns the watches that merging saves the cluster now, and the responses that it has saved.
+    /// Returns the numbers of watches (now) and of responses (in total) that merging saves the cluster.
     pub(crate) fn savings(&self) -> (u64, u64) {
         let watches = self.topics.lock().values().flatten().map(|feed| feed.queues.len() as u64 - 1).sum();
         (watches, self.responses_saved.load(Ordering::Relaxed))
@@ -190,7 +192,8 @@ impl Subscription {
     /// Asks the member for a progress notification.
     pub(crate) fn ask_progress(&self) {
         let request = encode(&WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) });
-        // All feeds of the topic ask, since they may be merged meanwhile. A full channel has asked.
+        // Every feed of the topic asks, because the watcher may move to another one. If a channel
+        // is full, it already holds such a request.
         self.feeds.change(&self.topic, |feeds| feeds.iter().for_each(|feed| drop(feed.requests.try_send(request.clone()))));
     }
 }
@@ -201,7 +204,7 @@ impl Drop for Subscription {
     }
 }
 
-/// Returns the revision up to which a watch is complete with this response.
+/// Returns the revision up to which this response has delivered all events.
 pub(crate) fn last_revision(response: &WatchResponse) -> i64 {
     let last = response.events.last().and_then(|event| event.kv.as_ref());
     last.map_or(response.header.unwrap_or_default().revision, |pair| pair.mod_revision)

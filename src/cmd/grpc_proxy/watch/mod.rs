@@ -35,7 +35,7 @@ use client_stream::{ClientStream, NO_WATCH};
 pub(crate) use feeds::Feeds;
 use watcher::ProxyWatcher;
 
-/// Responses that wait for a client. Then its watchers wait.
+/// Limit of responses that are queued for a client. When it is reached, the client's watchers wait.
 const RESPONSES_MAX: usize = 16;
 /// Watches on one stream. Further ones are refused.
 const WATCHES_MAX: usize = 100_000;
@@ -59,7 +59,7 @@ pub(crate) fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes
 
 struct WatchSession {
     client: Arc<ClientStream>,
-    /// For each watch id: a message asks the watcher for progress, and closing cancels it.
+    /// A channel to each watcher, by watch id. A message asks for progress; closing cancels the watch.
     watches: HashMap<i64, mpsc::Sender<()>>,
     /// Each task returns the last response of its watch.
     tasks: JoinSet<Result<WatchResponse, Status>>,
@@ -82,7 +82,7 @@ impl WatchSession {
         match request.request_union {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await?,
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id).await?,
-            // If a channel is full, the watcher has been asked already.
+            // If a channel is full, it already holds a request for progress.
             Some(RequestUnion::ProgressRequest(_)) => self.watches.values().for_each(|watch| _ = watch.try_send(())),
             None => {}
         }
@@ -116,7 +116,7 @@ impl WatchSession {
         self.client.send(&WatchResponse { watch_id: NO_WATCH, canceled: true, cancel_reason: refusal, ..created }).await
     }
 
-    /// Waits for the end of the watch, because the next request may use its id again.
+    /// Cancels a watch and waits for its end, because the next request may use its id again.
     async fn cancel(&mut self, id: i64) -> Result<(), Status> {
         let mut is_running = self.watches.remove(&id).is_some();
         while is_running && let Some(ended) = self.tasks.join_next().await {

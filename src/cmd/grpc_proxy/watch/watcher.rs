@@ -1,4 +1,4 @@
-//! One watch of a client. It delivers each revision once, whichever feeds it gets them from.
+//! One watch of a client. It delivers each revision once, even when it changes to another feed.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ const FRAGMENT_BYTES: usize = 1024 * 1024;
 
 pub(crate) struct ProxyWatcher {
     client: Arc<ClientStream>,
-    /// Its start revision is the next one to deliver.
+    /// The client's request. Its start revision is updated to the next revision to deliver.
     request: WatchCreateRequest,
     /// The last header from the member.
     header: Option<ResponseHeader>,

@@ -32,13 +32,13 @@ pub(crate) enum BackupPart {
 /// Reads a backup for a target.
 pub(crate) struct BackupReader<'a> {
     pub backup: &'a BackupContents,
-    /// The last record that the target has, and its current revision.
+    /// The position of the last record that the target has.
     pub received: Position,
     pub current: i64,
-    /// The target has begun to receive history that the source has compacted up to here.
+    /// The compact revision of an earlier backup that the target has begun to receive.
     pub gaps_until: i64,
     pub chunk_bytes: usize,
-    /// Takes a part. Returns `false` to end the reading.
+    /// Receives each part. It returns `false` to stop the reading.
     pub send: &'a dyn Fn(BackupPart) -> bool,
 }
 
@@ -109,7 +109,8 @@ impl BackupReader<'_> {
         Ok(given.and_then(|()| self.give(BackupPart::Records(chunk))).map(|()| last))
     }
 
-    /// Sends the revisions of all records that the target has and the backup too.
+    /// Sends the revisions of the records that are both in the target and in the backup. The target
+    /// deletes its other records.
     fn send_kept(&self, compact: i64) -> Read<()> {
         // No cluster has a record of revision 1.
         let end = self.received.main.min(compact - 1);

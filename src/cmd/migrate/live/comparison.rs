@@ -35,14 +35,14 @@ use quorate_core::offline::backup::FileHash;
 /// How long to wait for changes of the source before the backup is checked again.
 const IDLE: Duration = Duration::from_millis(50);
 
-/// What the source had at a backup.
+/// The contents of a backup of the source, as far as the comparison needs them.
 struct Contents {
     hash: FileHash,
     granted_secs: HashMap<i64, i64>,
     attached: HashMap<Bytes, i64>,
 }
 
-/// The target has the data of the backup, and is watched from there on.
+/// A comparison in progress. The target matched a backup, and its later records are watched.
 pub(crate) struct DataCheck {
     watch: ResumableWatch,
     /// The last record of the target that was compared.
@@ -85,7 +85,7 @@ impl DataCheck {
         Err(CliError::new(Kind::General, "found no snapshot of the source that could be compared"))
     }
 
-    /// Compares the records that were copied since, up to a revision that the target has.
+    /// Compares the records that were copied after the backup, up to a revision that the target has.
     ///
     /// # Errors
     /// The clusters differ, or the history was compacted.

@@ -24,8 +24,8 @@ use crate::cmd::support::{
 };
 use quorate_core::offline::backup::{BackupContents, position};
 
-/// Revisions from which a backup is faster than a watch, once per command. etcd sends about 5,000 revisions per
-/// second to a watch that is behind, and reads all that is left for each thousand.
+/// If the target is this many revisions behind, a backup is faster than a watch. etcd sends only
+/// about 5,000 revisions per second to a watch that is behind.
 const FAR_BEHIND: i64 = 20_000;
 /// Parts that are read ahead from a backup.
 const PARTS_AHEAD: usize = 2;
@@ -38,9 +38,11 @@ pub(crate) struct Copy {
     /// Where backups are saved.
     pub directory: PathBuf,
     watch: ResumableWatch,
-    /// Position and hash of the records that came from the watch, while a comparison needs them. A backup ends that.
+    /// Position and hash of each record that the watch has delivered and the comparison has not
+    /// checked yet. `None` without a comparison; copying a backup ends a comparison.
     pub sent: Option<VecDeque<(Position, u32)>>,
-    /// A backup was copied. Another one would be late as well if writes are faster than backups.
+    /// Whether a backup was copied. Lag alone causes no second one, because it may be as late as
+    /// the first.
     has_backup: bool,
     /// Users and roles were copied. Only used with etcd 3.4, which does not report whether they have changed.
     has_users: bool,
@@ -131,7 +133,7 @@ impl Copy {
         let mut attempt = 1;
         loop {
             match self.source.backup(&self.directory).await {
-                // The stream broke. The next member may do better.
+                // The stream broke. The next attempt uses another member.
                 Err(error) if error.kind() == Kind::Interrupted && attempt < BACKUP_ATTEMPTS => {
                     note(format_args!("{error}; trying again"));
                     attempt += 1;
@@ -151,7 +153,7 @@ impl Copy {
         let State { revision: current, gaps_until, .. } = self.target.state;
         let (parts, mut arriving) = mpsc::channel(PARTS_AHEAD);
         let reading = tokio::task::spawn_blocking(move || {
-            // Fails if this command gives up.
+            // Sending fails if the command has stopped.
             let send = |part| parts.blocking_send(part).is_ok();
             BackupReader { backup: &backup, received, current, gaps_until, chunk_bytes: CHUNK_BYTES, send: &send }.run()
         });

@@ -62,7 +62,7 @@ impl ResumableWatch {
         }
     }
 
-    /// Returns the next records of the open watch. The inner error: it has ended. Cancel-safe.
+    /// Returns the next records of the open watch, or [`Lost`] if it has ended. Cancel-safe.
     ///
     /// # Errors
     /// A revision is missing.
@@ -103,7 +103,7 @@ impl Follower {
         Ok(Self { _requests: requests, replies, events: EventReader::new(received, complete) })
     }
 
-    /// Returns one response, and those that are already here. See [`ResumableWatch::next`].
+    /// Returns the records of the next response, and of further ones that have already arrived.
     async fn next(&mut self) -> Result<Result<Chunk, Lost>, CliError> {
         let mut chunk = Chunk::default();
         let mut bytes = 0;
@@ -135,7 +135,8 @@ pub(crate) struct EventReader {
 }
 
 impl EventReader {
-    /// For a watch from the revision after `complete`. The target has the records up to `received`.
+    /// Creates a reader for a watch that starts after revision `complete`. The target has the
+    /// records up to `received`.
     pub(crate) fn new(received: Position, complete: i64) -> Self {
         Self { last: Position { main: complete, sub: 0 }, received }
     }

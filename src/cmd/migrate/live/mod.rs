@@ -136,7 +136,7 @@ impl Args {
         }
     }
 
-    /// The user of the source with the password.
+    /// Returns `name:password` for the source, and asks for the password if it is missing.
     fn user(&self) -> Result<String, CliError> {
         if self.from_user.is_empty() || self.from_user.contains(':') {
             return Ok(self.from_user.clone());
@@ -203,7 +203,7 @@ async fn abort(copy: &mut Copy) -> Result<(), CliError> {
     Err(CliError::new(Kind::General, "the migration is complete: the target is open for writes, so the source stays frozen"))
 }
 
-/// Prints the lag in revisions, and the time that the target needs to get there.
+/// Prints the target's lag in revisions, and the time that it needs to catch up.
 async fn status(copy: &mut Copy, output: &output::Output) -> Result<(), CliError> {
     let began = Instant::now();
     let revision = source_revision(copy).await?;

@@ -31,7 +31,7 @@ use crate::cmd::{
 };
 use quorate_core::offline::backup::BackupContents;
 
-/// Requests for leases at a time.
+/// Limit of concurrent requests about leases.
 const LEASES_IN_FLIGHT: usize = 64;
 
 pub(crate) struct Source {
@@ -56,7 +56,7 @@ impl Source {
         Ok(reply.header.unwrap_or_default().revision)
     }
 
-    /// Returns the compact revision, or -1. `known` is an earlier answer.
+    /// Returns the compact revision, or -1 if there is none. `known` is the result of an earlier call.
     pub(crate) async fn compact_revision(&self, known: i64) -> Result<i64, CliError> {
         match self.ask(one_key(known.max(1)), async |to, request| to.kv().range(request).await).await {
             Err(RpcError::Status(status)) if status.message() == rpc_error::REQUIRED_COMPACTED => {}

@@ -20,9 +20,9 @@ use crate::cmd::support::{
     signals::Signals,
 };
 
-/// The source is frozen when the rest takes less than this to copy.
+/// The source is frozen when copying the remaining revisions takes less than this time.
 const CAUGHT_UP: Duration = Duration::from_millis(200);
-/// A distant target never gets that close. Up to this lag the source is frozen all the same.
+/// A distant target may never reach [`CAUGHT_UP`]. Up to this lag the source is frozen anyway.
 const LAG_MAX: Duration = Duration::from_secs(3);
 /// Rounds in which the lag does not shrink, after which the command gives up.
 const SLOW_ROUNDS_MAX: usize = 4;
@@ -91,7 +91,7 @@ async fn prepare(copy: &mut Copy, limit: Duration) -> Result<DataCheck, CliError
 
 /// Freezes the source, copies the rest, and opens the target.
 async fn switch(copy: &mut Copy, comparison: &mut DataCheck, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
-    // Not cancelled: a freeze must not come after the release.
+    // This request is never cancelled, because it must not take effect after the source is released.
     copy.source.freeze(copy.target.session()).await?;
     tokio::select! {
         opened = timeout(limit, open_target(copy, comparison)) => opened.unwrap_or_else(|_| {

@@ -17,11 +17,11 @@ use std::time::Duration;
 /// Bytes of records in one step.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
-/// Records that follow on the last ones.
+/// Consecutive records of the source, which continue those that the target already has.
 #[derive(Debug, Default)]
 pub(crate) struct Chunk {
     pub records: Vec<Record>,
-    /// All records up to this revision have been read. 0 if that does not hold yet.
+    /// All records up to this revision have been read. 0 while the records must not become readable.
     pub complete: i64,
     /// The source has compacted its history up to here, and the target has not.
     pub gaps_until: i64,
@@ -31,7 +31,7 @@ pub(crate) struct Target {
     client: Client,
     source_id: u64,
     session: u64,
-    /// Steps of the session.
+    /// The number of steps that this session has sent.
     steps: u64,
     pub state: State,
 }
@@ -139,10 +139,10 @@ impl Target {
         self.step(Action::Open(Open { revision })).await
     }
 
-    /// Returns the hash of all keys with their history at a revision that the target has. Compacts the target like the
-    /// source at that time. `None` if it was compacted further.
+    /// Returns the target's hash at `revision`, after compacting it at `compact` as the source was.
+    /// Returns `None` if a compaction makes the hash incomparable.
     pub(crate) async fn hash_at(&mut self, revision: i64, compact: i64) -> Result<Option<u32>, CliError> {
-        // The member that answers has applied all steps then.
+        // After this request, the member that answers has applied all steps.
         self.refresh().await?;
         if compact > self.state.compact_revision {
             self.compact(self.state.revision, compact).await?;

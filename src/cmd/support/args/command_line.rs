@@ -43,7 +43,6 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Whether a flag was given.
     pub(crate) fn has(&self, flag: &str) -> bool {
         self.flags.iter().any(|(name, _)| name == flag)
     }
@@ -335,8 +334,8 @@ fn unknown_command(command: &Command, name: &str) -> CliError {
     }
 }
 
-/// The known name most similar to the given one, if the similarity is above 0.8 or they differ by
-/// one typing mistake. The latter counts more.
+/// Returns the known name that is most similar to `name`, as a suggestion. A name that differs by
+/// one typing mistake is preferred. Other names need a Jaro-Winkler similarity above 0.8.
 fn nearest<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     known
         .map(|candidate| {

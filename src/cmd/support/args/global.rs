@@ -15,9 +15,9 @@ const HEADING: &str = "Global options";
 const PREFIX: &str = "ETCDCTL_";
 /// Variables of the watch command, which are not flags.
 const WATCH_VARIABLES: [&str; 2] = ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
-/// Send limit when the flag is 0, in bytes. Source: etcd's client.
+/// Send limit in bytes if the flag is 0. Source: etcd 3.7, `client/v3/options.go`.
 const REQUEST_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Receive limit when the flag is 0, in bytes. Source: etcd's client.
+/// Receive limit in bytes if the flag is 0. Source: etcd 3.7, `client/v3/options.go`.
 const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Flags of every client command.
@@ -174,18 +174,16 @@ impl Global {
         Ok(self)
     }
 
-    /// Whether endpoints without a scheme use TLS. Source: etcd's client.
+    /// Whether endpoints without a scheme use TLS. Source: etcd 3.7, `client/v3/client.go`.
     pub(crate) fn tls_by_default(&self) -> bool {
         let has_files = [&self.cert, &self.key, &self.cacert].iter().any(|path| !path.is_empty());
         has_files || !self.insecure_transport || self.tls_domain().is_some()
     }
 
-    /// The TLS settings for connections: the client's certificate, and the authorities that are
-    /// trusted.
+    /// Returns the TLS settings for connections: the client's certificate and the trusted authorities.
     ///
     /// # Errors
-    /// A file that can't be read or used, or a certificate without its key: exit code 128. Source:
-    /// etcdctl.
+    /// A file that cannot be read or used, or a certificate without its key: exit code 128.
     pub(crate) fn tls(&self) -> Result<ClientTls, CliError> {
         let path = |text: &String| Some(PathBuf::from(text)).filter(|path| !path.as_os_str().is_empty());
         let identity = match (path(&self.cert), path(&self.key)) {

@@ -8,7 +8,7 @@ use crate::cmd::support::{
 use quorate_core::{config::SrvDiscovery, startup::discovery};
 
 /// Replaces the endpoints by those found through `--discovery-srv`, if it is given. If DNS has no
-/// usable endpoints, `--endpoints` applies. Source: etcd 3.7.
+/// usable endpoints, `--endpoints` applies. Source: etcd 3.7, `etcdctl/ctlv3/command/global.go`.
 ///
 /// # Errors
 /// The DNS lookup fails: exit code 1.

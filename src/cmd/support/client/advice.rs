@@ -19,7 +19,7 @@ const REMEDIES: [(&str, &str); 6] = [
 ];
 
 impl Client {
-    /// Makes the next connection count as the first one of a command.
+    /// Starts a new command on this client, so that [`Self::check_reachable`] applies again.
     pub(crate) fn begin_command(&self) {
         self.state.lock().has_response = false;
     }

@@ -21,20 +21,21 @@ use super::{Client, Connection, address::address, require_leader, root_cause};
 use crate::cmd::support::rpc_error;
 use quorate_core::security::tls::connect::Connector;
 
-/// How long an endpoint is tried alone.
+/// Time after which the next endpoint is tried in parallel.
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);
 /// How often a slow request checks whether its member still has a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// A member that does not answer such a check within this time is left.
+/// If a member does not answer such a check within this time, another endpoint is used.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 const NO_LEADER: &str = "etcdserver: no leader";
-/// etcd's servers close connections that ping more often. gRPC clients in Go have the same minimum.
+/// Least time between keep-alive pings, as in Go's gRPC clients. etcd closes connections that ping
+/// more often.
 const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
 /// Flow-control window of a stream: bytes of one response that may be unread.
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// Flow-control window of a connection. While small frames lie unread, h2 adds up what each lacks
-/// to 256 bytes. It closes the connection when the sum reaches half of this window. A watch with
-/// slow output must not get there.
+/// Flow-control window of a connection. h2 counts each small unread frame as 256 bytes, and closes
+/// the connection when the excess reaches half of this window. The window is large, so that a watch
+/// with slow output stays below that.
 const CONNECTION_WINDOW_BYTES: u32 = 32 * STREAM_WINDOW_BYTES;
 
 impl Client {
@@ -127,7 +128,7 @@ impl Client {
         }
     }
 
-    /// Refuses an endpoint of another cluster than the first one. etcdctl does not.
+    /// Refuses an endpoint whose cluster differs from that of the first one. etcdctl has no such check.
     fn check_cluster(&self, cluster: u64) -> Result<(), String> {
         if self.global.explains_timeouts
             && self.has_other_endpoints()
@@ -156,8 +157,8 @@ enum Dialed {
 }
 
 impl Connection {
-    /// Returns when the member is silent or has no leader. One that was just cut off from the
-    /// others needs an election timeout to notice it.
+    /// Returns when the member stops answering or has no leader. A member that was just cut off
+    /// from the others needs an election timeout to notice that.
     async fn until_unusable(&self) -> Status {
         loop {
             sleep(LEADER_CHECK_INTERVAL).await;
@@ -169,7 +170,7 @@ impl Connection {
         }
     }
 
-    /// Returns the id of the cluster.
+    /// Checks that the member has a leader, and returns the id of the cluster.
     async fn check_leader(&self) -> Result<u64, Status> {
         let mut request = Request::new(StatusRequest {});
         require_leader(&mut request);

@@ -9,8 +9,8 @@ use tonic::{Code, Status};
 /// Why a request has no response.
 #[derive(Debug)]
 pub(crate) enum RpcError {
-    /// The deadline has passed. `last` is the last connection error, if there was one.
-    /// `advice` replaces etcdctl's text. With it, the error also reports an unreachable server early.
+    /// The deadline has passed, or no endpoint is reachable and the command does not wait. `last`
+    /// is the last connection error. If there is `advice`, it replaces etcdctl's text.
     Deadline { last: Option<String>, advice: Option<Advice> },
     /// The server refused the request, or the connection was lost.
     Status(Box<Status>),

@@ -11,7 +11,7 @@ use tower_service::Service;
 
 use quorate_core::security::tls::connect::Connector;
 
-/// A larger page is an error.
+/// Largest accepted page.
 const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Fetches a page over a new connection.
@@ -30,7 +30,8 @@ pub(crate) async fn fetch_page(connector: &Connector, path: &str, within: Durati
 
 async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body>> {
     let uri = connector.uri();
-    // Our TLS handshake asks for HTTP/2. Without TLS, etcd takes all HTTP/2 for gRPC.
+    // Our TLS handshake asks for HTTP/2. Without TLS we use HTTP/1, because etcd would treat any
+    // HTTP/2 request as gRPC.
     if uri.scheme_str() == Some("https") {
         let mut channel = Endpoint::from(uri).connect_with_connector(connector.clone()).await?;
         poll_fn(|context| channel.poll_ready(context)).await?;

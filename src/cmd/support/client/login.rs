@@ -24,14 +24,15 @@ use crate::cmd::support::{
 
 /// Metadata key of the token.
 const TOKEN: &str = "token";
-/// Refusals after which the same request may succeed with a new token. Source: etcd's client.
+/// Errors after which the same request may succeed with a new token.
+/// Source: etcd 3.7, `client/v3/retry_interceptor.go`.
 const REFRESH: [&str; 3] =
     ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old", "etcdserver: user name is empty"];
 
-/// Further refusals of that kind if there is no token: the server has taken the user from the client's certificate.
+/// Further such errors if no token was sent: the server has taken the user from the client's
+/// certificate.
 const REFRESH_WITHOUT_TOKEN: [&str; 2] = ["etcdserver: user name not found", "etcdserver: permission denied"];
 
-/// User name and password.
 #[derive(Clone)]
 pub(crate) struct User {
     name: String,
@@ -52,13 +53,13 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    /// Credentials from the flags. Asks for the password if only a user is given. A token takes
-    /// precedence over a user. Source: etcd's client.
+    /// Reads the credentials from the flags. Asks for the password if only a user is given. A token
+    /// takes precedence over a user.
     ///
     /// # Errors
     /// The password cannot be read, or the token is malformed: exit code 128.
     pub(crate) fn new(global: &Global) -> Result<Self, CliError> {
-        // Without a name or a password there is no login. Source: etcd's client.
+        // A login needs both a name and a password. Source: etcd 3.7, `client/v3/client.go`.
         let user = user(global)?.filter(|user| !user.name.is_empty() && !user.password.is_empty());
         if global.auth_jwt_token.is_empty() {
             return Ok(Self { user, token: Arc::default() });

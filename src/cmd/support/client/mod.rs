@@ -45,11 +45,11 @@ use tonic::{
     Code, Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel,
 };
 
-/// Limit of attempts for an idempotent request. Source: etcd's client.
+/// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
 const ATTEMPTS_MAX: u32 = 100;
 /// Limit of logins for one request.
 const LOGINS_MAX: u32 = 3;
-/// Pause before a request is sent again. Source: etcd's client.
+/// Pause before a request is sent again. Source: etcd 3.7, `client/v3/options.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// Longest pause between two rounds of connection attempts.
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -113,19 +113,14 @@ macro_rules! services {
 }
 
 services! {
-    /// Reads and writes of keys.
     kv: KvClient,
-    /// Streams of changes.
     watch: WatchClient,
-    /// Leases.
     lease: LeaseClient,
-    /// The members of the cluster.
     cluster: ClusterClient,
     /// Operations on one member.
     maintenance: MaintenanceClient,
-    /// Usage, quotas and repair; only in quorate.
+    /// Usage, prefix quotas and repair. Only Quorate has this service.
     storage: StorageClient,
-    /// Users and roles.
     auth: AuthClient,
     /// Locks. The server waits until a lock is free.
     lock: LockClient,
@@ -172,9 +167,6 @@ impl Client {
     }
 
     /// Sends a request and waits for its response, at most for the command's timeout.
-    ///
-    /// # Errors
-    /// [`RpcError`].
     pub(crate) async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, RpcError>
     where
         Q: Clone + Sync,
@@ -187,9 +179,6 @@ impl Client {
 
     /// Sends a request and waits for its response until `deadline`. Without a deadline, only
     /// connecting is limited, by the command's timeout.
-    ///
-    /// # Errors
-    /// [`RpcError`].
     pub(crate) async fn call_until<Q, A, F, Fut>(
         &self,
         deadline: Option<Instant>,
@@ -338,7 +327,6 @@ impl Client {
         }
     }
 
-    /// The last connection error.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.state.lock().last_error.clone()
     }

@@ -60,7 +60,6 @@ impl StatusCollector {
         self
     }
 
-    /// The client of the whole cluster.
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
@@ -93,7 +92,7 @@ impl StatusCollector {
                 Ok(reply)
             })
             .await;
-        // The next attempt goes to another member, in case this one swallows requests.
+        // The next attempt goes to another member, in case this one never answers.
         let reply = list.inspect_err(|error| self.client.fail_over(&error.to_string()))?;
         self.learn_endpoints(&reply.members);
         let cluster = reply.header.unwrap_or_default().cluster_id;

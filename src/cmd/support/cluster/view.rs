@@ -1,4 +1,4 @@
-//! A snapshot of the cluster's status, and the votes in it. Pure: [`super::status`] fills
+//! The cluster's status at one moment, and its votes. Pure: [`super::status`] fills
 //! it.
 //!
 //! The assessment is cautious. A voter counts as healthy only if it answered, follows the leader
@@ -14,7 +14,6 @@ pub(crate) struct View {
     pub members: Vec<MemberView>,
 }
 
-/// A member of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MemberView {
     pub id: u64,
@@ -53,7 +52,7 @@ pub(crate) struct MemberStatus {
     pub db_size: i64,
     /// Bytes in use of the database file.
     pub db_size_in_use: i64,
-    /// Limit of the database's size; 0 if the server does not report it.
+    /// The space quota in bytes; 0 if the server does not report it.
     pub quota: i64,
     pub revision: i64,
     /// Active alarms and other errors, in the server's words.
@@ -117,12 +116,10 @@ impl MemberView {
 }
 
 impl View {
-    /// The member of that id.
     pub(crate) fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    /// The members that vote.
     pub(crate) fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|member| !member.is_learner)
     }
@@ -139,7 +136,6 @@ impl View {
         named.max_by_key(|(_, votes)| *votes).map(|(id, _)| id)
     }
 
-    /// Whether a member is healthy.
     pub(crate) fn is_healthy(&self, member: &MemberView) -> bool {
         self.problem(member).is_none()
     }

@@ -21,7 +21,6 @@ pub(crate) const BATCH_KEYS_MAX: usize = 64;
 /// Bytes in one transaction, unless a single key is larger. Servers allow 1.5 MiB by default.
 pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;
 
-/// Reads a range.
 pub(crate) async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, CliError> {
     Ok(Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.kv().range(request).await)).await?)
 }

@@ -10,7 +10,7 @@ use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
 use std::collections::VecDeque;
 
 const FIRST_PAGE_KEYS: i64 = 128;
-/// Servers count the rest of the range for each page, so large pages are much faster.
+/// Limit of keys in a page. It is high, because servers count the rest of the range for each page.
 const PAGE_KEYS_MAX: i64 = 20_000;
 /// The intended size of a page.
 const PAGE_BYTES: usize = 4 << 20;
@@ -45,7 +45,7 @@ impl<'c> Scan<'c> {
         self.request.revision
     }
 
-    /// Returns the next key without passing it.
+    /// Returns the next key without consuming it.
     pub(crate) async fn peek(&mut self) -> Result<Option<&KeyValue>, CliError> {
         while self.needs_request() {
             Box::pin(self.fetch()).await?;
@@ -53,7 +53,6 @@ impl<'c> Scan<'c> {
         Ok(self.buffer.front())
     }
 
-    /// Returns the next key.
     pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
         self.peek().await?;
         Ok(self.buffer.pop_front())
@@ -65,7 +64,7 @@ impl<'c> Scan<'c> {
         Ok(has_keys.then(|| self.buffer.drain(..).collect()))
     }
 
-    /// Passes the keys before `end`. Returns their number, if it is known without a request.
+    /// Skips the keys before `end`. Returns their number, if it is known without a request.
     pub(crate) fn skip_to(&mut self, end: Bytes) -> Option<usize> {
         let count = self.buffer.partition_point(|kv| kv.key < end);
         self.buffer.drain(..count);

@@ -5,7 +5,7 @@ use console::style;
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
 
-/// After this time, the result is still correct but may be longer than necessary.
+/// Time limit of the search for a minimal diff. After it, the diff is correct but may be longer.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
 const CONTEXT_LINES: usize = 3;
 

@@ -3,8 +3,8 @@
 use log::{Level, LevelFilter, Log, Metadata, Record};
 
 /// The module of raft-engine that warns of "corruption" when it finds preallocated zeros or an
-/// unfinished last record. Both are normal after a crash. `core/storage/wal` has checked the end of
-/// the log before and reports real damage.
+/// unfinished last record. Both are normal after a crash. `quorate_storage::wal` has checked the
+/// end of the log before and reports real damage.
 const ENGINE_RECOVERY: &str = "raft_engine::file_pipe_log::pipe_builder";
 
 struct Bridge;

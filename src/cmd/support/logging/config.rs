@@ -7,7 +7,6 @@ use std::path::PathBuf;
 /// `--log-level`.
 pub(crate) const FATAL: &str = "fatal";
 
-/// Format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum LogFormat {
     /// One JSON object.
@@ -19,7 +18,6 @@ pub(crate) enum LogFormat {
     Terminal { colour: bool },
 }
 
-/// An output of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LogOutput {
     Stderr,
@@ -39,7 +37,6 @@ pub(crate) struct Rotation {
     pub local_time: bool,
 }
 
-/// The configuration of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogConfig {
     pub level: Level,

@@ -137,7 +137,7 @@ fn level(metadata: &Metadata<'_>) -> &'static str {
     }
 }
 
-/// Appends folder, file and line, such as `server/consensus/node_loop.rs:42`.
+/// Appends folder, file and line, such as `consensus/node_loop.rs:42`.
 fn push_caller(text: &mut String, metadata: &Metadata<'_>) {
     let path = metadata.file().unwrap_or("unknown");
     let start = path.rmatch_indices('/').nth(1).map_or(0, |(index, _)| index + 1);

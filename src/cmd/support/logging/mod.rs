@@ -28,8 +28,8 @@ use queue::Queue;
 use quorate_core::config::LogLevel as Level;
 use sink::Sink;
 
-/// The events of our own crates, and those of the consensus library, which report elections. Other crates are
-/// logged from level error upwards.
+/// The log targets that follow `--log-level`: our crates, and the consensus library, which reports
+/// elections. Other crates are logged from level error upwards.
 const OWN_TARGETS: [&str; 6] = ["quorate", "quorate_core", "quorate_raft", "quorate_state", "quorate_storage", "raft"];
 
 /// Installs the logger for the whole process. Can be called once. Returns a function that changes its
@@ -115,7 +115,7 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         };
         LINE.with(|shared| match shared.try_borrow_mut() {
             Ok(mut line) => write(&mut line),
-            // A value logs another event while it is formatted.
+            // The thread's buffer is in use: formatting a value has logged another event.
             Err(_) => write(&mut LogLine::default()),
         });
     }

@@ -16,7 +16,6 @@ use super::config::{LogOutput, Rotation};
 
 const SECS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// All outputs of the log.
 pub(crate) struct Sink {
     outputs: Vec<Writer>,
 }
@@ -38,7 +37,8 @@ impl Sink {
         Ok(Self { outputs: writers.collect::<anyhow::Result<_>>()? })
     }
 
-    /// Writes a line, which ends with a line break, to every output. `lines_lost` never reached any.
+    /// Writes a line with its line break to every output. `lines_lost` counts earlier lines that
+    /// the queue has dropped.
     pub(crate) fn write(&mut self, line: &[u8], lines_lost: u64) {
         for writer in &mut self.outputs {
             writer.lines_lost += lines_lost;

@@ -9,7 +9,6 @@ use serde_json::Value;
 /// Cells with the names of their columns, in `snake_case`.
 pub(crate) type Row<'n> = Vec<(&'n str, Cell)>;
 
-/// One field of a row.
 #[derive(Clone, Debug)]
 pub(crate) enum Cell {
     /// Text, a number, a truth value, a structure, or null for an unknown value.

@@ -18,7 +18,7 @@ pub(crate) enum Decode {
 }
 
 impl Decode {
-    /// Keys are not parsed as documents.
+    /// Returns the decoding for keys, which are never parsed as documents.
     pub(crate) fn for_keys(self) -> Self {
         if matches!(self, Self::Json | Self::K8s) { Self::Auto } else { self }
     }
@@ -54,7 +54,8 @@ impl Decode {
     }
 }
 
-/// Returns what parsing JSON may change: the number of fields, and numbers too long for a float.
+/// Returns the number of fields and the long numbers of a JSON text. Parsing can lose either, so
+/// they are compared before and after.
 fn outline(json: &[u8]) -> (usize, Vec<String>) {
     let (mut bytes, mut in_string, mut syntax) = (json.iter(), false, String::new());
     while let Some(&byte) = bytes.next() {

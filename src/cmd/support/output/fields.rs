@@ -21,7 +21,6 @@ use std::{
     io::{self, Write},
 };
 
-/// The printer of this format.
 pub(crate) struct Fields {
     /// Print ids in hexadecimal.
     pub hex: bool,

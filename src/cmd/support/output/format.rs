@@ -13,7 +13,6 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// The format of that name.
     pub(crate) fn by_name(name: &str) -> Option<Self> {
         Some(match name {
             "simple" => Self::Simple,

@@ -191,7 +191,6 @@ impl Output {
         self.options.is_for_person
     }
 
-    /// The format.
     pub(crate) fn format(&self) -> Format {
         self.format
     }
@@ -223,9 +222,6 @@ impl Output {
 }
 
 /// Writes a line that is the same in every format, and flushes.
-///
-/// # Errors
-/// Errors of writing.
 pub(crate) fn line(text: &str) -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}")?;

@@ -10,7 +10,6 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, WatchResponse};
 use std::io::Write;
 
-/// The printer of this format.
 pub(crate) struct Protobuf;
 
 impl Printer for Protobuf {

@@ -15,7 +15,6 @@ use quorate_proto::etcdserverpb::{
 };
 use std::io::Write;
 
-/// A reply to print.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Reply<'r> {
     Put(&'r PutResponse),
@@ -91,9 +90,9 @@ pub(crate) enum Reply<'r> {
         step: &'static str,
         reply: &'r DowngradeResponse,
     },
-    /// Summary of a snapshot file.
+    /// Summary of a backup.
     FileStatus(&'r FileStatus),
-    /// HashKV of a snapshot file.
+    /// HashKV of a backup.
     FileHash(&'r FileHash),
     Auth(AuthReply<'r>),
 }

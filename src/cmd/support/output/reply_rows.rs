@@ -17,7 +17,6 @@ pub(crate) fn is_list(reply: Reply<'_>) -> bool {
     )
 }
 
-/// Converts a reply.
 pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
     match reply {
         Reply::Get { reply, .. } => each(&reply.kvs, key_row),
@@ -72,7 +71,7 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
                 _ if status.is_learner => "learner".into(),
                 _ => "follower".into(),
             };
-            // Before 3.6, etcd does not report its quota.
+            // Before 3.6, etcd does not report its space quota.
             let quota = if status.db_size_quota == 0 { Value::Null.into() } else { Cell::Size(status.db_size_quota) };
             let downgrade = status.downgrade_info.clone().filter(|info| info.enabled).map(|info| info.target_version);
             row![

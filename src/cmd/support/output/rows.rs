@@ -92,7 +92,7 @@ pub(crate) fn hashes(list: &[(String, HashKvResponse)]) -> Rows<3> {
     Rows { titles: ["endpoint", "hash", "hash_revision"], rows: rows.collect() }
 }
 
-/// Etcdutl shows the hash in hexadecimal.
+/// Returns the row for a backup. As in etcdutl, the hash is hexadecimal.
 pub(crate) fn file_status(status: &FileStatus) -> Rows<5> {
     let FileStatus { hash, revision, keys, bytes, version } = status;
     let row = [format!("{hash:x}"), revision.to_string(), keys.to_string(), human_bytes(*bytes), version.clone()];
@@ -104,7 +104,7 @@ pub(crate) fn file_hash(hash: &FileHash) -> Rows<3> {
     Rows { titles: ["hash", "hash revision", "compact revision"], rows: vec![row] }
 }
 
-/// Sizes are signed in the protocol, but never negative.
+/// Converts a size, which is signed in the protocol but never negative.
 fn bytes(size: i64) -> u64 {
     size.max(0).unsigned_abs()
 }

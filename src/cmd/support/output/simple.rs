@@ -18,7 +18,6 @@ use quorate_proto::{
 };
 use std::io::{self, Write};
 
-/// The printer of this format.
 pub(crate) struct Simple {
     /// Print keys and values as `\x66\x6f\x6f`.
     pub hex: bool,

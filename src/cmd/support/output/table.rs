@@ -19,7 +19,7 @@ use console::{Alignment, Style, measure_text_width, pad_str};
 use serde_json::Value;
 use std::io::{self, Write};
 
-/// A column is not wrapped to fewer characters.
+/// Least width to which a column is wrapped.
 const WRAPPED_WIDTH_MIN: usize = 28;
 
 /// The characters around and between the cells of a row.

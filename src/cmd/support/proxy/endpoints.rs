@@ -12,7 +12,7 @@ use quorate_core::{
     startup::discovery,
 };
 
-/// Time for a member to accept a connection. Then it counts as failed.
+/// Time for a member to accept a connection. After it, the member counts as failed.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
@@ -66,7 +66,7 @@ impl EndpointFlags {
         let is_own =
             |to: SocketAddr| to == own || (to.port() == own.port() && own.ip().is_unspecified() && to.ip().is_loopback());
         for target in &targets {
-            // A name without an address may get one later.
+            // A name that does not resolve is accepted, because it may get an address later.
             let is_loop = lookup_host(target.host_and_port()).await.is_ok_and(|mut found| found.any(is_own));
             ensure!(!is_loop, "endpoint {} leads to this proxy's own address {own}", target.url);
         }

@@ -9,7 +9,7 @@ use tokio::{net::TcpListener, sync::Semaphore};
 
 use quorate_core::security::tls::Socket;
 
-/// Connections at a time; fewer if file descriptors are scarce. Further clients wait.
+/// Limit of connections. It is lower if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;
 /// File descriptors that are not used for connections.
 const RESERVED_FILES: u64 = 32;

@@ -71,9 +71,9 @@ pub(crate) fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request
 /// Whether a response shows state that was current at some time after the request began. Otherwise
 /// it shows the state of one member, which may be old.
 ///
-/// Source: etcd 3.7. A transaction of serializable ranges alone, or without operations, is
-/// read from the member's own state. Renewals and TTL queries carry the header of the member
-/// that answers.
+/// A transaction of serializable ranges alone, or without operations, is read from the member's own
+/// state (etcd 3.7, `server/etcdserver/txn/txn.go`). Renewals and TTL queries carry the header of the
+/// member that answers.
 pub(crate) fn is_linearizable(call: &Call) -> bool {
     match call {
         Call::Range(range) => !range.serializable,

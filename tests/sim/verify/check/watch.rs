@@ -273,7 +273,7 @@ impl StreamChecker<'_> {
     }
 
     /// Whether only the previous value is missing, and it may have been compacted.
-    /// Source: etcd 3.7.
+    /// Source: etcd 3.7, `server/etcdserver/api/v3rpc/watch.go`.
     fn may_lack_prev_kv(&self, at: Moment, expected: &Event, received: &Event) -> bool {
         let Some(kv) = &expected.kv else { return false };
         let compacted = self.compactions.possible(at).is_some_and(|compact| kv.mod_revision - 1 < compact);

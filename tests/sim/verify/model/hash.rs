@@ -44,7 +44,7 @@ impl Past {
     /// up to the compact revision, only the newest one of each existing key is included. Existing
     /// means at the hashed revision or, if no key exists there, at the compact revision.
     ///
-    /// Source: etcd 3.7, `HashKV`.
+    /// Source: etcd 3.7, `server/storage/mvcc/hash.go`.
     pub fn hash(&self, revision: i64, compact: i64) -> u32 {
         let existing = |until| -> HashSet<Position> {
             self.newest_positions(until).into_values().filter(|(_, tombstone)| !tombstone).map(|(at, _)| at).collect()

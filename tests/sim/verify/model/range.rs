@@ -2,7 +2,7 @@
 //!
 //! Filters and sorting apply to all keys of the range, and the limit applies afterwards. The count
 //! includes all keys, also those that are filtered out. Without a sort order and filters, only the
-//! first `limit + 1` keys are sorted by the sort target. Source: etcd 3.7.
+//! first `limit + 1` keys are sorted by the sort target. Source: etcd 3.7, `server/etcdserver/txn/range.go`.
 
 use std::cmp::Ordering;
 
@@ -64,8 +64,8 @@ fn compare(target: SortTarget, a: &KeyValue, b: &KeyValue) -> Ordering {
     }
 }
 
-/// Applies `keys_only`. It also removes the lease, unless the keys are sorted by value. Source:
-/// etcd 3.7.
+/// Applies `keys_only`. It also removes the lease, unless the keys are sorted by value.
+/// Source: etcd 3.7, `server/etcdserver/txn/range.go`.
 fn shown(request: &RangeRequest, target: SortTarget, kv: &KeyValue) -> KeyValue {
     let mut kv = kv.clone();
     if request.keys_only {

@@ -32,7 +32,7 @@ impl Model {
     pub(super) fn check_txn(&self, txn: &TxnRequest) -> Verdict {
         self.chosen_ops(txn).1.iter().try_for_each(|op| match &op.request {
             // A negative revision is compared as it is. It lies below every compact revision except
-            // the initial -1. Source: etcd 3.7.
+            // the initial -1. Source: etcd 3.7, `server/etcdserver/txn/range.go`.
             Some(Request::RequestRange(range)) if range.revision > self.revision() => Err(refusal::FUTURE_REVISION),
             Some(Request::RequestRange(range)) if range.revision != 0 && range.revision < self.compact => Err(refusal::COMPACTED),
             Some(Request::RequestPut(put)) => self.check_put(put),
@@ -102,7 +102,7 @@ impl Model {
         let (succeeded, ops) = self.chosen_ops(txn);
         let responses = ops.iter().map(|op| ResponseOp { response: self.op(op) }).collect();
         // Only the outermost response has a revision in its header. Nested ones have an empty
-        // header. Source: etcd 3.7.
+        // header. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
         TxnResponse { header: Some(ResponseHeader::default()), succeeded, responses }
     }
 
@@ -131,7 +131,7 @@ fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
         Ok(CompareResult::NotEqual) => order.is_ne(),
         Ok(CompareResult::Greater) => order.is_gt(),
         Ok(CompareResult::Less) => order.is_lt(),
-        // Source: etcd 3.7.
+        // An unknown kind of comparison holds. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
         Err(_) => true,
     }
 }

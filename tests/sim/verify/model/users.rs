@@ -4,7 +4,7 @@
 //! key is checked separately, so a request without any access needs no permission. A range is
 //! covered if adjacent or overlapping grants lead from its start to its end.
 //!
-//! Source: etcd 3.7.
+//! Source: etcd 3.7, `server/auth/store.go` and `server/auth/range_perm_cache.go`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -160,7 +160,6 @@ struct Members {
     members: Vec<Member>,
 }
 
-/// The printer of this format.
 pub(crate) struct Json {
     /// Print ids of members and clusters as hexadecimal strings.
     pub hex: bool,
@@ -222,7 +221,7 @@ pub(crate) struct Status<'r> {
     pub status: JsonMessage,
 }
 
-/// Summary of a snapshot file. Etcdutl prints zero values too.
+/// Summary of a backup. etcdutl prints zero values too.
 #[derive(Serialize)]
 pub(crate) struct FileStatus<'r> {
     hash: u32,
@@ -241,7 +240,7 @@ impl<'r> FileStatus<'r> {
     }
 }
 
-/// HashKV of a snapshot file.
+/// HashKV of a backup.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct FileHash {

@@ -17,7 +17,7 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use serde_json::{Map, Value, json};
 use std::{collections::HashMap, sync::LazyLock};
 
-/// Deeper values are not decoded.
+/// Limit of nesting. Deeper values are not decoded.
 const DEPTH_MAX: usize = 64;
 
 /// The name, shape and type of each field, by message and number.

@@ -2,8 +2,8 @@
 //!
 //! This is independent of the checkers that trust revisions. It works in two steps:
 //!
-//! 1. [`project`] reduces each operation to what it does to one key and sees of it.
-//! 2. [`search`] looks for an order of these steps that respects real time and explains every
+//! 1. [`mod@project`] reduces each operation to what it does to one key and sees of it.
+//! 2. [`mod@search`] looks for an order of these steps that respects real time and explains every
 //!    response.
 //!
 //! If a key has no such order, the whole history has none. The reverse does not hold: an order for
