@@ -22,6 +22,7 @@
 //! `QUORATE_DISK_SEEDS=a..b` selects the seeds and removes the limits of a normal run.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
+#![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod crash;
 mod damage;

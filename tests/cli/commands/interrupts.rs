@@ -27,16 +27,3 @@ async fn diff_compares_two_clusters() {
     let line = format!("quorate diff --from-endpoints {} --exit-code", old.endpoints()[0]);
     assert_eq!(run(&new, &line).await, "removed a\n-1\nadded z\n+1\n? 7\n");
 }
-
-#[tokio::test]
-async fn password_prompt_leaves_the_echo_on() {
-    let cluster = Cluster::single().await;
-    for (keys, code) in [("secret\n", 0), ("sec\x03", 130)] {
-        let line = "trap : INT; quorate --user root put k v; echo code=$?; stty -a";
-        let mut terminal = Terminal::start(&cluster, 80, line);
-        terminal.expect("Password: ").await;
-        terminal.press(keys).await;
-        terminal.expect(&format!("code={code}")).await;
-        terminal.expect(" echo ").await;
-    }
-}

@@ -103,3 +103,16 @@ async fn export_resumes_at_its_revision() {
     let resumed = run(&cluster, "quorate export --file out --resume; cmp in out; ls out*").await;
     assert_eq!(resumed, "Exported 300 keys at revision 6\nout\n");
 }
+
+#[tokio::test]
+async fn password_prompt_leaves_the_echo_on() {
+    let cluster = Cluster::single().await;
+    for (keys, code) in [("secret\n", 0), ("sec\x03", 130)] {
+        let line = "trap : INT; quorate --user root put k v; echo code=$?; stty -a";
+        let mut terminal = Terminal::start(&cluster, 80, line);
+        terminal.expect("Password: ").await;
+        terminal.press(keys).await;
+        terminal.expect(&format!("code={code}")).await;
+        terminal.expect(" echo ").await;
+    }
+}
