@@ -106,11 +106,9 @@ fn member_on_slow_link_catches_up() {
             Clients::try_to(&endpoint(2)).await?.kv.range(request.clone()).await.ok()?.into_inner().kvs.pop()
         })
         .await;
-        println!(
-            "SENT {} {}",
-            network.bytes_sent_to(2),
-            scenario.cluster.members.iter().map(|m| m.log_text()).collect::<String>()
-        );
+        // Headers and the writes of the load add about a quarter.
+        let sent = network.bytes_sent_to(2);
+        assert!(sent < 3 * VALUES * value.len(), "{sent} bytes were sent, so transfers were repeated");
         scenario.finish().await;
     });
 }

@@ -52,7 +52,6 @@ struct Link {
     free_at: Option<Instant>,
     /// The bytes of all packets, also of dropped ones.
     offered_bytes: usize,
-    dropped_bytes: usize,
 }
 
 /// The links by sender and receiver.
@@ -67,7 +66,7 @@ impl Links {
     /// The bytes that were sent to a receiver over links with a rule.
     pub fn offered_bytes(&self, to: usize) -> usize {
         let links = self.0.lock();
-        println!("DROPPED {:?}", links.iter().map(|(k, link)| (k, link.offered_bytes, link.dropped_bytes)).collect::<Vec<_>>());
+
         links.iter().filter(|((_, receiver), _)| *receiver == to).map(|(_, link)| link.offered_bytes).sum()
     }
 
@@ -93,7 +92,6 @@ impl Links {
         if let Some(rate) = bytes_per_sec {
             let begins = link.free_at.map_or(now, |free_at| free_at.max(now));
             if begins - now > QUEUE_TIME_MAX {
-                link.dropped_bytes += packet.len();
                 return None;
             }
             leaves = begins + Duration::from_secs_f64(packet.len() as f64 / f64::from(rate));
