@@ -9,7 +9,7 @@ use quorate_proto::peer as wire;
 use tonic::{Response, Status};
 
 use super::{
-    HashLink, HashScope, LeaderFuture, LeaderLink,
+    calls::{HashLink, HashScope, LeaderFuture, LeaderLink},
     dial::{Client, causes},
     limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
     outbox::Outbox,

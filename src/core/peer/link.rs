@@ -24,9 +24,9 @@ use tonic::Streaming;
 use tracing::{debug, info, warn};
 
 use super::{
-    Inbound, LinkEvent,
     connectivity::{Connectivity, Side},
     dial::{Client, DialError, Dialer, Dialled, Removal, causes, dial},
+    inbound::{Inbound, LinkEvent},
     limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
         REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,

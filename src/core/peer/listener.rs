@@ -28,10 +28,11 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap, transpo
 use tracing::{debug, warn};
 
 use super::{
-    HashScope, Inbound, LinkEvent, RepairStep,
     accept::{Incoming, PeerListener},
+    calls::{HashScope, RepairStep},
     dial::Removal,
     directories::CompareError,
+    inbound::{Inbound, LinkEvent},
     introduction::{Ids, accepts_return_path, check},
     keep_alive::PING_TIMEOUT,
     limits::{
@@ -39,8 +40,7 @@ use super::{
         RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT, STREAM_WINDOW_BYTES,
     },
     link::Peer as Callee,
-    message_type,
-    message_type::Route,
+    message_type::{self, Route},
     outbox::Outbox,
     queue::Outgoing,
     repair::send_rows,

@@ -18,14 +18,18 @@ use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
 
 use super::{
-    Inbound, LinkEvent, SnapshotSource, Transport,
     dial::Dialer,
     directories::Directories,
+    inbound::{Inbound, LinkEvent},
     introduction::Ids,
     limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
     link::{Peer, keep_connected},
     message_type::{Route, route},
-    snapshot::{send, send::Report},
+    snapshot::{
+        send::{self, Report},
+        traits::SnapshotSource,
+    },
+    transport::Transport,
 };
 use crate::security::tls::ClientTls;
 

@@ -11,27 +11,18 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, transport::Endpoint};
 
 use super::{
-    Block, HashLink, Ids, PackedRows, SnapshotSource,
     dial::{Client, causes},
-    introduction::Introduction,
+    introduction::{Ids, Introduction},
     limits::{
         ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT, RECEIVE_BYTES_MAX,
         SNAPSHOT_STALL_TIMEOUT,
     },
-    snapshot::rows::Tally,
+    snapshot::{
+        rows::{Block, PackedRows, Tally},
+        traits::SnapshotSource,
+    },
 };
 use crate::security::tls::{ClientTls, connect::Connector};
-
-/// What a damaged member asks of another one.
-pub enum RepairStep {
-    /// Raise its alarm.
-    Report,
-    /// Check over this link that a quorum has the same data. Commit a new entry and flush it, so that a
-    /// snapshot contains it.
-    Fetch(Arc<dyn HashLink>),
-    /// Disarm its alarm.
-    Finish,
-}
 
 /// The connection of a damaged member to another member. Errors are texts.
 pub(crate) struct RepairClient {

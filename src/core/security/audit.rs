@@ -13,20 +13,44 @@
 mod change;
 mod file;
 
-use std::{io, sync::Arc, thread};
+use std::{io, path::PathBuf, sync::Arc, thread};
 
 pub(crate) use change::Change;
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use self::file::{AuditFile, Lines};
-use super::users::{AuditTarget, AuthSetupError, Caller};
 use crate::clock;
+use quorate_state::auth::Author;
 
 /// Lines in the queue.
 const LINES_MAX: usize = 4096;
 /// Size of the queued lines, in KiB.
 const KIB_MAX: usize = 16 * 1024;
+
+/// The user who makes a request, and the client's address.
+#[derive(Clone, Debug, Default)]
+pub struct Caller {
+    pub author: Author,
+    /// Known only if the audit log is on.
+    pub address: Option<Arc<str>>,
+}
+
+/// Where the audit log is written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AuditTarget {
+    Stderr,
+    File(PathBuf),
+}
+
+/// Why the audit log cannot be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum AuditError {
+    #[error("--audit-log: {path} can't be opened: {source}")]
+    Open { path: String, source: io::Error },
+    #[error("cannot start the thread of the audit log: {0}")]
+    Thread(io::Error),
+}
 
 #[derive(Serialize)]
 struct Line<'a> {
@@ -74,12 +98,12 @@ impl AuditLog {
     ///
     /// # Errors
     /// If the file cannot be opened.
-    pub fn open(target: &AuditTarget) -> Result<Self, AuthSetupError> {
+    pub fn open(target: &AuditTarget) -> Result<Self, AuditError> {
         let (queue, mut queued) = mpsc::channel(LINES_MAX);
         let mut out = match target {
             AuditTarget::Stderr => Out::Stderr(Lines::new(io::stderr())),
             AuditTarget::File(path) => {
-                let failed = |source| AuthSetupError::Audit { path: path.display().to_string(), source };
+                let failed = |source| AuditError::Open { path: path.display().to_string(), source };
                 Out::File(AuditFile::open(path, clock::now()).map_err(failed)?)
             }
         };
@@ -96,7 +120,7 @@ impl AuditLog {
                 }
             }
         };
-        thread::Builder::new().name("audit".into()).spawn(write).map_err(AuthSetupError::Thread)?;
+        thread::Builder::new().name("audit".into()).spawn(write).map_err(AuditError::Thread)?;
         Ok(Self { queue, capacity: Arc::new(Semaphore::new(KIB_MAX)) })
     }
 
@@ -134,7 +158,6 @@ mod tests {
     use std::fs::{self, File};
 
     use super::*;
-    use quorate_state::auth::Author;
 
     #[tokio::test]
     async fn lines_name_user_address_operation_and_verdict() {

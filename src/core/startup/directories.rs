@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::ServeError;
+use super::error::ServeError;
 use crate::peer::{Directories, DirectoryIds};
 use quorate_storage::data_dir::DataDir;
 

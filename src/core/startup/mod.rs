@@ -15,8 +15,10 @@
 pub mod discovery;
 
 mod directories;
+mod error;
 mod joining;
 mod memory;
+mod new_member;
 pub mod open_files;
 mod opening;
 mod ports;
@@ -27,7 +29,6 @@ mod upkeep;
 
 use std::{num::NonZero, sync::Arc, time::Duration};
 
-use thiserror::Error;
 use tokio::{
     runtime::{Builder, Runtime},
     sync::watch,
@@ -35,7 +36,7 @@ use tokio::{
 };
 
 pub use crate::server::Stop;
-pub use joining::JoinError;
+pub use error::{JoinError, ServeError};
 pub use opening::{OpenedMember, open_member};
 pub use repair::replace_state_and_log;
 
@@ -46,82 +47,18 @@ use self::{
 };
 use crate::{
     api::http::log_level::SetLogLevel,
-    config::{BootstrapError, ServerConfig},
-    listener::{
-        call_metrics,
-        traces::{Traces, TracesError},
-    },
-    offline::recovery::RecoveryError,
+    config::ServerConfig,
+    listener::{call_metrics, traces::Traces},
     peer::{Outbox, Transport},
-    security::{tls::TlsError, users::AuthSetupError},
     server::{ServerHandle, agree_on_origin, metrics::Metrics, now, peers_of, publish, run_auto_compaction, run_background_jobs},
 };
-use quorate_raft::LogFault;
-use quorate_storage::{
-    backend::BackendError,
-    data_dir::{DataDirError, notes},
-};
+use quorate_storage::data_dir::notes;
 
 /// How a member calls the program that runs it.
 pub struct Hooks {
     /// Called once, when the member serves clients.
     pub ready: fn(),
     pub set_log_level: SetLogLevel,
-}
-
-/// Why a server did not start, or stopped without being told to. Each text is one line.
-#[derive(Debug, Error)]
-pub enum ServeError {
-    /// An address cannot be bound.
-    #[error(transparent)]
-    Listen(#[from] crate::listener::accept::ListenError),
-    /// A TLS file cannot be read or used.
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    #[error("--distributed-tracing-address must be HOST:PORT: {0}")]
-    Traces(#[from] TracesError),
-    /// Threads, timers or file descriptors are not available.
-    #[error("the runtime can't be started: {0}")]
-    Runtime(std::io::Error),
-    #[error(transparent)]
-    DataDir(#[from] DataDirError),
-    #[error(transparent)]
-    Backend(#[from] BackendError),
-    #[error(transparent)]
-    Log(#[from] LogFault),
-    #[error(transparent)]
-    Bootstrap(#[from] BootstrapError),
-    /// The keys for tokens cannot be read, or the audit log cannot be opened.
-    #[error(transparent)]
-    Auth(#[from] AuthSetupError),
-    /// The other members cannot be removed (`--force-new-cluster`).
-    #[error(transparent)]
-    Recovery(#[from] RecoveryError),
-    /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
-    #[error(transparent)]
-    Join(#[from] JoinError),
-    /// The data directory was emptied while this member started.
-    #[error("data directory {data_dir} was in use a moment ago, and now is not; start again")]
-    IdentityGone { data_dir: String },
-    #[error(
-        "member {member:x} has been permanently removed from its cluster; to come back it must be added as a new member with an empty \
-         data directory: move {path} away and use 'quorate member add'"
-    )]
-    Removed { member: u64, path: String },
-    #[error(
-        "--quota-backend-bytes={quota} is below the {in_use} bytes that are stored; keep the earlier quota, then delete keys and compact"
-    )]
-    QuotaBelowData { quota: i64, in_use: u64 },
-    /// The directory is now marked as damaged. Another start waits for the repair.
-    #[error("{0}")]
-    Damaged(String),
-    #[error(
-        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. The damage: {reason}"
-    )]
-    NotRepaired { reason: String, failure: String },
-    /// A thread reported a fault.
-    #[error("this member cannot continue: {0}")]
-    Fault(String),
 }
 
 /// Fewest threads that serve clients. With fewer, the work of one connection delays the others.

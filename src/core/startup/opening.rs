@@ -7,16 +7,12 @@
 
 use std::sync::Arc;
 
-use super::{ServeError, joining::NewMember};
-use crate::{
-    config::{BootstrapError, InitialMember, ServerConfig},
-    offline::recovery::force_new_cluster,
-    server::Identity,
-};
+use super::{error::ServeError, new_member::NewMember};
+use crate::{config::ServerConfig, offline::recovery::force_new_cluster, server::Identity};
 use quorate_raft::{HardState, LogStore, LogWrite, bootstrap};
 use quorate_state::{
     apply::{Applier, SharedState},
-    membership::{Member, Membership, cluster_id, member_id},
+    membership::{Member, Membership},
 };
 use quorate_storage::{
     backend::Backend,
@@ -48,11 +44,7 @@ pub struct OpenedMember {
 /// # Errors
 /// If the directory is unusable, damaged, or belongs to another member.
 pub fn open_member(config: &ServerConfig, log_files: FileSizes) -> Result<OpenedMember, ServeError> {
-    let from_flags = || {
-        let (identity, members) = identity_from_flags(config)?;
-        Ok(NewMember { identity, members, peers: Vec::new(), term: 0 })
-    };
-    open_or_create(config, log_files, from_flags)
+    open_or_create(config, log_files, || Ok(NewMember::from_flags(config)?))
 }
 
 /// Opens the data directory of `config`, or creates a new one for the member that `new_member`
@@ -96,26 +88,6 @@ pub(crate) fn open_or_create(
         "opened data directory"
     );
     Ok(OpenedMember { dir, backend, state, applier, log, identity, seeds })
-}
-
-/// Returns the ids of this member and its cluster, and all members, as the flags list them.
-pub(crate) fn identity_from_flags(config: &ServerConfig) -> Result<(Identity, Vec<Member>), ServeError> {
-    let member = |initial: &InitialMember| Member {
-        id: member_id(&initial.peer_urls, &config.initial_cluster_token),
-        name: String::new(),
-        peer_urls: initial.peer_urls.clone(),
-        client_urls: Vec::new(),
-        is_learner: false,
-    };
-    config.check_bootstrap().or_else(|error| match error {
-        // Different URLs may lead to the same host. The validation of the flags has checked that.
-        BootstrapError::OtherUrls { .. } => Ok(()),
-        other => Err(other),
-    })?;
-    let members: Vec<_> = config.initial_cluster.iter().map(member).collect();
-    let own = config.initial_cluster.iter().position(|initial| initial.name == config.name).expect("checked just above");
-    let cluster_id = cluster_id(members.iter().map(|member| member.id).collect());
-    Ok((Identity { cluster_id, member_id: members[own].id }, members))
 }
 
 /// Fills a new data directory: the first log entries if there are any, then the identity.

@@ -14,7 +14,7 @@ use quorate_proto::{
 use tokio::{runtime::Runtime, sync::watch, task::JoinSet};
 use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
-use super::{ServeError, memory::client_memory_bytes, running_member::RunningMember, tls_files::MemberTls};
+use super::{error::ServeError, memory::client_memory_bytes, running_member::RunningMember, tls_files::MemberTls};
 use crate::{
     api::{
         auth::AuthService,

@@ -14,7 +14,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::{ServeError, directories::open_directories, tls_files::MemberTls};
+use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
 use crate::{
     clock::now,
     config::ServerConfig,

@@ -15,10 +15,10 @@ use quorate_proto::peer as wire;
 use tokio::runtime::Handle;
 
 use super::{
-    ServeError,
     directories::open_directories,
-    joining::NewMember,
+    error::ServeError,
     memory::client_memory_bytes,
+    new_member::NewMember,
     opening::{OpenedMember, open_or_create},
     tls_files::MemberTls,
     upkeep::check_quota,

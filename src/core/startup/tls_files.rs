@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc};
 
 use http::Uri;
 
-use super::ServeError;
+use super::error::ServeError;
 use crate::{
     config::ServerConfig,
     security::tls::{

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use super::ServeError;
+use super::error::ServeError;
 use crate::{
     config::ServerConfig,
     peer::Outbox,

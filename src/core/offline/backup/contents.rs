@@ -5,7 +5,10 @@ use std::{collections::HashMap, fs::File, path::Path};
 use bytes::Bytes;
 use quorate_proto::migration::{Position, Record, Users};
 
-use super::{BackupError, at, open};
+use super::{
+    error::{BackupError, at},
+    file::open,
+};
 use quorate_state::etcd::{FileHash, attached_keys, compact_revision, for_each_record, hash_kv_of_file, leases, users};
 use quorate_storage::{bbolt::Database, revision::Revision};
 

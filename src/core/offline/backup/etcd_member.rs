@@ -14,7 +14,10 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
-use super::{BackupError, at, open};
+use super::{
+    error::{BackupError, at},
+    file::open,
+};
 use crate::offline::recovery::{DataPaths, replay::Replay};
 use quorate_raft::{AppliedState, LogEntry, LogKind};
 use quorate_state::{

@@ -16,7 +16,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{BackupError, at, io_at, open};
+use super::{
+    error::{BackupError, at, io_at},
+    file::open,
+};
 use crate::offline::{
     new_cluster::NewCluster,
     recovery::{DataPaths, disk_space, survivor::Survivor},

@@ -12,9 +12,8 @@
 use std::{fs::File, sync::Arc};
 
 use super::{
-    BackupError, at,
+    error::{BackupError, at, io_at},
     etcd_member::{EtcdMember, Source},
-    io_at,
 };
 use crate::offline::{
     new_cluster::{NewCluster, start_log},

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{BackupError, io_at};
+use super::error::{BackupError, io_at};
 use crate::offline::recovery::disk_space;
 use quorate_storage::{
     bbolt::digest::{DIGEST_BYTES, DigestWriter},

@@ -11,7 +11,10 @@ use std::{
     path::Path,
 };
 
-use super::{BackupError, at, io_at, open};
+use super::{
+    error::{BackupError, at, io_at},
+    file::open,
+};
 use crate::offline::recovery::disk_space;
 use quorate_state::etcd::EtcdFileError;
 use quorate_storage::{

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{RecoveryError, replay::Replay, survivor::Survivor};
+use super::{error::RecoveryError, replay::Replay, survivor::Survivor};
 use quorate_raft::{Configuration, HardState, LogPoint};
 use quorate_state::{alarm::AlarmKind, membership::Member, mvcc::StoredRevisions};
 use quorate_storage::{

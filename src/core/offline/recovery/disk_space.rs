@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{RecoveryError, survivor::DataPaths};
+use super::{error::RecoveryError, survivor::DataPaths};
 use quorate_storage::data_dir::{DataDirError, is_unfinished};
 
 /// Reserve besides the copy of the state: lock files, the identity, and pages that LMDB rewrites.

@@ -15,7 +15,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::{RecoveryError, replay::Replay};
+use super::{error::RecoveryError, replay::Replay};
 use quorate_raft::{Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover};
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};

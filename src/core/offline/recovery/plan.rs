@@ -4,8 +4,8 @@
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use super::{
-    RecoveryError,
     contents::Facts,
+    error::RecoveryError,
     rebuild::token,
     survivor::{DataPaths, Survivor},
 };

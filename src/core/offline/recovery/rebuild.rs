@@ -15,9 +15,9 @@
 use std::fs;
 
 use super::{
-    RecoveryError,
     contents::Facts,
     disk_space,
+    error::RecoveryError,
     survivor::{DataPaths, Survivor},
 };
 use crate::{

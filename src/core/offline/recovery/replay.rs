@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::RecoveryError;
+use super::error::RecoveryError;
 use quorate_raft::{Committed, EntryKind, LogEntry, LogKind, LogState, LogStore};
 use quorate_state::{
     apply::{Applier, Reads, SharedState},

@@ -12,7 +12,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use super::{RecoveryError, replay::Replay};
+use super::{error::RecoveryError, replay::Replay};
 use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover};
 use quorate_state::apply::read_applied;
 use quorate_storage::{

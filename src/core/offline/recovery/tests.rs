@@ -271,9 +271,9 @@ fn recovery_completes_after_an_interruption_at_any_step() {
     for last in [Step::Begun, Step::Copied, Step::Rewritten, Step::Installed, Step::Logged, Step::Identified] {
         let wanted = wanted(&places[0], &root.path().join(format!("{last:?}")));
         let stopped = rebuild_in_steps(&wanted, false, &mut |step| {
-            if step == last { Err(RecoveryError::Interrupted(step)) } else { Ok(()) }
+            if step == last { Err(RecoveryError::Interrupted) } else { Ok(()) }
         });
-        assert!(matches!(stopped, Err(RecoveryError::Interrupted(_))), "{last:?}");
+        assert!(matches!(stopped, Err(RecoveryError::Interrupted)), "{last:?}");
         let config = ServerConfig { data_dir: wanted.to.data_dir.clone(), ..ServerConfig::default() };
         let started = open_member(&config, FileSizes::default());
         if last == Step::Identified {

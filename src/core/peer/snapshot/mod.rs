@@ -25,4 +25,5 @@ pub(crate) mod receiver;
 pub(crate) mod rows;
 pub(crate) mod send;
 pub(crate) mod sender;
+pub(crate) mod traits;
 pub(crate) mod transfer_metrics;

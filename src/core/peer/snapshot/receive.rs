@@ -16,7 +16,7 @@ use tracing::info;
 
 use super::{
     super::{
-        Inbound,
+        inbound::Inbound,
         introduction::Ids,
         limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
         message_type,

@@ -7,8 +7,8 @@ use quorate_proto::peer as wire;
 use tonic::Status;
 
 use super::{
-    super::SnapshotSink,
     rows::{ChunkError, PackedRows, Tally},
+    traits::SnapshotSink,
 };
 
 /// A snapshot that is being received. Dropping it discards the stored rows.

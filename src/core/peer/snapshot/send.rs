@@ -25,8 +25,8 @@ use tracing::{debug, info};
 
 use super::{
     super::{
-        Inbound, SnapshotSource,
         dial::{Client, DialError, Dialled, causes, dial},
+        inbound::Inbound,
         limits::{
             CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT,
             SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
@@ -34,6 +34,7 @@ use super::{
         link::Peer,
     },
     sender::SnapshotSender,
+    traits::SnapshotSource,
     transfer_metrics::TransferMetrics,
 };
 use crate::{background, clock};

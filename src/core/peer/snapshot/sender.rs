@@ -10,8 +10,8 @@ use std::collections::VecDeque;
 use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
 use super::{
-    super::{OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource},
     rows::{Block, Tally},
+    traits::{OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource},
 };
 
 /// A snapshot that is being sent. Its methods may block.

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::super::{Inbound, SnapshotTransferEvent};
+use super::super::inbound::{Inbound, SnapshotTransferEvent};
 use crate::clock;
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.

@@ -28,7 +28,10 @@ use tokio::{
 };
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
-use super::{Socket, Stream, explain};
+use super::{
+    handshake_error::explain,
+    stream::{Socket, Stream},
+};
 
 /// Time limit of a handshake. Source: etcd 3.7.1 (GHSA-6vch-q96h-7gc3).
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

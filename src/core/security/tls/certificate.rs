@@ -3,7 +3,12 @@
 use std::{net::IpAddr, sync::Arc};
 
 use rustls::pki_types::CertificateDer;
-use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer, x509::X509Name};
+use x509_parser::{
+    certificate::X509Certificate,
+    extensions::GeneralName,
+    prelude::FromDer,
+    x509::{X509Name, X509Version},
+};
 
 /// The verified certificate of the other side of a connection. Cheap to clone.
 ///
@@ -127,6 +132,31 @@ pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<Strin
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {
     <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}
+
+/// Whether authorities must be valid now. Diagnosis ignores their dates to find further problems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ValidityPeriod {
+    Enforced,
+    Ignored,
+}
+
+/// Returns how many intermediates an authority allows below it.
+pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
+    let constraints = authority.basic_constraints().ok().flatten().map(|found| found.value);
+    let most = constraints.and_then(|constraints| constraints.path_len_constraint);
+    most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX)
+}
+
+/// Returns whether a certificate may sign others. Source: Go; webpki does not check the key usage.
+///
+/// It must be a CA, or of version 1, which cannot say so. Its key usage, if present, must include
+/// `keyCertSign`. Many self-signed certificates, such as those of `--auto-tls`, are marked as a CA
+/// without this key usage. Their owners must not be able to issue certificates for other
+/// names.
+pub(crate) fn may_sign(certificate: &X509Certificate<'_>) -> bool {
+    let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;
+    is_authority && certificate.key_usage().is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
 }
 
 #[cfg(test)]

@@ -31,9 +31,8 @@ use x509_parser::{
 };
 
 use super::{
-    certificate::{Purpose, parse},
+    certificate::{Purpose, ValidityPeriod, intermediates_max, may_sign, parse},
     signature::has_signed,
-    trust::{ValidityPeriod, intermediates_max, may_sign},
     webpki_error::lacks_usage,
 };
 

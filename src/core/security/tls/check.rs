@@ -15,15 +15,16 @@ use rustls::{
 use x509_parser::{certificate::X509Certificate, x509::X509Version};
 
 use super::{
-    Expiry, ExpiryKind, IdentityFiles, PeerCertificate, TlsError,
-    certificate::{Purpose, alternative_names, common_name, parse},
-    expiry::Expiries,
+    certificate::{PeerCertificate, Purpose, ValidityPeriod, alternative_names, common_name, may_sign, parse},
+    expiry::{Expiries, Expiry, ExpiryKind},
     files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
     handshake_error::certificate_text,
     identity,
     protocols::Protocols,
     revoked::Revoked,
-    trust::{Trust, ValidityPeriod, may_sign},
+    settings::IdentityFiles,
+    settings_error::TlsError,
+    trust::Trust,
 };
 
 /// Permission bit that lets all users read a file.

@@ -13,11 +13,14 @@ use rustls::{
 };
 
 use super::{
-    Expiries, Expiry, ExpiryKind, IdentityFiles, Protocols, TlsError, TlsSettings,
+    expiry::{Expiries, Expiry, ExpiryKind},
     files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
     identity::{self, FixedCertificate},
+    protocols::Protocols,
     reload::{Reloading, Watched},
     server::rules,
+    settings::{IdentityFiles, TlsSettings},
+    settings_error::TlsError,
     trust::Trust,
     verify::{AcceptAnyCertificate, ServerVerifier},
 };

@@ -19,7 +19,11 @@ use tokio::net::UnixStream;
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
-use super::{ClientTls, Socket, Stream, handshake_error::handshake_failed};
+use super::{
+    client::ClientTls,
+    handshake_error::handshake_failed,
+    stream::{Socket, Stream},
+};
 use crate::host_names;
 
 /// Server name for connections to a Unix socket.

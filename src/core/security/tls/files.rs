@@ -10,7 +10,7 @@ use rustls::pki_types::{
     pem::{self, PemObject, SectionKind},
 };
 
-use super::{super::file_changes, TlsError};
+use super::{super::file_changes, settings_error::TlsError};
 
 /// First byte of a DER file.
 const DER_SEQUENCE: u8 = 0x30;

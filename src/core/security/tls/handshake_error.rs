@@ -5,7 +5,16 @@ use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error};
 
-use super::verify::{RuleViolation, names};
+/// Why a certificate with a valid chain is rejected.
+#[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
+pub(crate) enum RuleViolation {
+    #[error("its common name {found:?} is not among the allowed ones, {}", .allowed.join(", "))]
+    CommonName { found: String, allowed: Vec<String> },
+    #[error("it is valid for {}, and not for any of the allowed names, {}", names(.found), .allowed.join(", "))]
+    HostName { found: Vec<String>, allowed: Vec<String> },
+    #[error("certificate serial {serial} revoked")]
+    Revoked { serial: String },
+}
 
 /// Returns the error text for a failed handshake.
 pub fn explain(error: &io::Error) -> String {
@@ -139,6 +148,11 @@ fn alert_text(alert: AlertDescription) -> String {
         AlertDescription::DecryptError => "error decrypting message".to_owned(),
         other => format!("{other:?}"),
     }
+}
+
+/// Formats the names in a certificate for an error text.
+fn names(found: &[String]) -> String {
+    if found.is_empty() { "no name".to_owned() } else { found.join(", ") }
 }
 
 #[cfg(test)]

@@ -10,9 +10,10 @@ use rustls::{
 };
 
 use super::{
-    IdentityFiles, TlsError,
     certificate::parse,
     files::{CERTIFICATE, Contents},
+    settings::IdentityFiles,
+    settings_error::TlsError,
 };
 
 /// Reads a certificate chain and its key, and checks that they belong together.

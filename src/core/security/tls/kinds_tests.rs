@@ -9,9 +9,9 @@ use serde::Deserialize;
 
 use super::{
     PeerCertificate, Protocols,
-    certificate::Purpose,
+    certificate::{Purpose, ValidityPeriod},
     files::Contents,
-    trust::{Trust, ValidityPeriod},
+    trust::Trust,
 };
 
 #[derive(Deserialize)]

@@ -9,7 +9,7 @@ use hickory_resolver::{
     proto::rr::{RData, RecordType},
 };
 
-use super::PeerCertificate;
+use super::certificate::PeerCertificate;
 use crate::host_names;
 
 /// Compares the names in a client certificate with the client's address. Source: etcd 3.7.

@@ -8,7 +8,7 @@ use rustls::{
     version,
 };
 
-use super::TlsError;
+use super::settings_error::TlsError;
 
 /// A TLS version. Older versions are insecure and not supported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -24,8 +24,9 @@ use parking_lot::Mutex;
 
 use super::{
     super::file_changes::FileChanges,
-    Expiries, Expiry, TlsError,
+    expiry::{Expiries, Expiry},
     files::{Contents, FileUse},
+    settings_error::TlsError,
 };
 use crate::clock;
 

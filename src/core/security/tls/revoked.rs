@@ -21,7 +21,7 @@ use x509_parser::{
     revocation_list::CertificateRevocationList,
 };
 
-use super::{TlsError, certificate::parse, files::Contents, signature::has_signed};
+use super::{certificate::parse, files::Contents, settings_error::TlsError, signature::has_signed};
 
 /// Revoked serial numbers by issuer, both in DER.
 #[derive(Debug, Default)]

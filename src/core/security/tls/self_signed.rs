@@ -13,10 +13,12 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpos
 use time::{Duration, OffsetDateTime};
 
 use super::{
-    AutoTls, Expiry, ExpiryKind, IdentityFiles, TlsError,
+    expiry::{Expiry, ExpiryKind},
     files::{CERTIFICATE, Contents, KEY},
     identity,
     protocols::Protocols,
+    settings::{AutoTls, IdentityFiles},
+    settings_error::TlsError,
 };
 use crate::clock;
 

@@ -5,12 +5,14 @@ use std::sync::{Arc, Weak};
 use rustls::{ServerConfig, server::NoServerSessionStorage};
 
 use super::{
-    Expiries, Expiry, ExpiryKind, TlsError, TlsSettings,
+    expiry::{Expiries, Expiry, ExpiryKind},
     files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
     identity::{self, FixedCertificate},
     reload::{Reloading, Watched},
     revoked::Revoked,
     self_signed,
+    settings::TlsSettings,
+    settings_error::TlsError,
     trust::Trust,
     verify::{ClientVerifier, Rules},
 };

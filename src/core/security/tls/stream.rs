@@ -14,7 +14,10 @@ use tokio::{
 };
 use tokio_rustls::TlsStream;
 
-use super::{PeerCertificate, certificate::parse, handshake_error::with_explanation};
+use super::{
+    certificate::{PeerCertificate, parse},
+    handshake_error::with_explanation,
+};
 
 /// Silence after which the system checks whether the other side still exists, and the time between
 /// such checks.

@@ -16,13 +16,13 @@ use tokio_rustls::TlsConnector;
 use super::{
     super::file_changes::QUIET_PERIOD,
     accept::{HANDSHAKE_TIMEOUT, HandshakeError, Handshakes},
-    certificate::Purpose,
+    certificate::{Purpose, ValidityPeriod},
     check::{CheckRequest, check},
     files::{AUTHORITIES, Contents},
     reload::CHECK_INTERVAL,
     revoked::Revoked,
     testing::{Authority, Files, Issued, Leaf, self_signed},
-    trust::{Trust, ValidityPeriod},
+    trust::Trust,
     *,
 };
 use crate::clock;

@@ -7,14 +7,14 @@ use rustls::{
     pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor, UnixTime},
 };
 use webpki::{EndEntityCert, VerifiedPath, anchor_from_trusted_cert};
-use x509_parser::{certificate::X509Certificate, x509::X509Version};
+use x509_parser::certificate::X509Certificate;
 
 use super::{
-    TlsError,
-    certificate::{Purpose, parse},
+    certificate::{Purpose, ValidityPeriod, intermediates_max, may_sign, parse},
     chain,
     files::{AUTHORITIES, Contents},
     handshake_error::error_text,
+    settings_error::TlsError,
     webpki_error::{from_webpki, lacks_usage},
 };
 
@@ -37,13 +37,6 @@ struct Limits {
     server_auth: bool,
     client_auth: bool,
     intermediates_max: usize,
-}
-
-/// Whether authorities must be valid now. Diagnosis ignores their dates to find further problems.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ValidityPeriod {
-    Enforced,
-    Ignored,
 }
 
 impl Trust {
@@ -191,24 +184,6 @@ fn is_format_error(refusal: &webpki::Error) -> bool {
             | Of::UnsupportedCertVersion
             | Of::UnsupportedCriticalExtension
     )
-}
-
-/// Returns how many intermediates an authority allows below it.
-pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
-    let constraints = authority.basic_constraints().ok().flatten().map(|found| found.value);
-    let most = constraints.and_then(|constraints| constraints.path_len_constraint);
-    most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX)
-}
-
-/// Returns whether a certificate may sign others. Source: Go; webpki does not check the key usage.
-///
-/// It must be a CA, or of version 1, which cannot say so. Its key usage, if present, must include
-/// `keyCertSign`. Many self-signed certificates, such as those of `--auto-tls`, are marked as a CA
-/// without this key usage. Their owners must not be able to issue certificates for other
-/// names.
-pub(crate) fn may_sign(certificate: &X509Certificate<'_>) -> bool {
-    let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;
-    is_authority && certificate.key_usage().is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
 }
 
 fn secs(now: UnixTime) -> i64 {

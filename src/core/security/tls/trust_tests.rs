@@ -7,12 +7,12 @@ use rcgen::ExtendedKeyUsagePurpose;
 use rustls::pki_types::UnixTime;
 
 use super::{
-    certificate::Purpose,
+    certificate::{Purpose, ValidityPeriod},
     check::{CheckRequest, check},
     files::{AUTHORITIES, CERTIFICATE, Contents},
     testing::{Authority, Issued, Leaf},
     tests::{TestPki, handshake},
-    trust::{Trust, ValidityPeriod},
+    trust::Trust,
     *,
 };
 use crate::clock;

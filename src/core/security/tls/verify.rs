@@ -13,9 +13,10 @@ use rustls::{
 use webpki::RawPublicKeyEntity;
 
 use super::{
-    certificate::{PeerCertificate, Purpose, public_key_of},
+    certificate::{PeerCertificate, Purpose, ValidityPeriod, public_key_of},
+    handshake_error::RuleViolation,
     revoked::Revoked,
-    trust::{Trust, ValidityPeriod},
+    trust::Trust,
     webpki_error::from_webpki,
 };
 
@@ -25,17 +26,6 @@ pub(crate) struct Rules {
     pub allowed_cns: Vec<String>,
     pub allowed_hostnames: Vec<String>,
     pub revoked: Revoked,
-}
-
-/// Why a certificate with a valid chain is rejected.
-#[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
-pub(crate) enum RuleViolation {
-    #[error("its common name {found:?} is not among the allowed ones, {}", .allowed.join(", "))]
-    CommonName { found: String, allowed: Vec<String> },
-    #[error("it is valid for {}, and not for any of the allowed names, {}", names(.found), .allowed.join(", "))]
-    HostName { found: Vec<String>, allowed: Vec<String> },
-    #[error("certificate serial {serial} revoked")]
-    Revoked { serial: String },
 }
 
 impl Rules {
@@ -59,11 +49,6 @@ impl Rules {
         }
         Ok(())
     }
-}
-
-/// Formats the names in a certificate for an error text.
-pub(crate) fn names(found: &[String]) -> String {
-    if found.is_empty() { "no name".to_owned() } else { found.join(", ") }
 }
 
 /// Returns the key in a certificate. Handshake signatures are verified with it, because rustls

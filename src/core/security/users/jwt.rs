@@ -22,24 +22,16 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use self::signature::{ALGORITHMS, Algorithm, KeyError, PrivateKey, PublicKey};
+pub(crate) use self::token::SignError;
 use super::{
     super::file_changes::{self, FileChanges},
-    JwtConfig,
+    options::JwtConfig,
 };
 use crate::clock;
 use quorate_state::auth::Author;
 
 /// Shortest time between two checks of the key files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Why a token cannot be signed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SignError {
-    #[error("token signing attempted with verify-only key")]
-    VerifyOnly,
-    #[error("{0}")]
-    Internal(String),
-}
 
 /// The keys of signed tokens, reloaded when their files change.
 pub(crate) struct JwtKeys {

@@ -15,6 +15,7 @@
 //! - [`jwt`] signs and verifies JWT tokens; [`token_expiry`] ends simple tokens that are no longer
 //!   used
 
+mod authenticator;
 pub(crate) mod failed_logins;
 mod hash_slots;
 pub(crate) mod jwt;
@@ -23,94 +24,8 @@ pub(crate) mod passwords;
 pub(crate) mod source;
 pub(crate) mod token_expiry;
 
-use std::sync::Arc;
-
-pub use options::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
+pub use super::audit::{AuditTarget, Caller};
+pub(crate) use authenticator::Provider;
+pub use authenticator::{AuthSetupError, Authenticator, RandomNumbers};
+pub use options::{AuthConfig, JwtConfig, TokenConfig};
 pub use source::Source;
-
-use self::{jwt::JwtKeys, passwords::Passwords, token_expiry::TokenExpiry};
-use super::audit::AuditLog;
-use quorate_state::auth::Author;
-
-/// The user who makes a request, and the client's address.
-#[derive(Clone, Debug, Default)]
-pub struct Caller {
-    pub author: Author,
-    /// Known only if the audit log is on.
-    pub address: Option<Arc<str>>,
-}
-
-/// Everything that a member needs to authenticate requests.
-pub struct Authenticator {
-    pub(crate) tokens: Provider,
-    pub(crate) certificates_name_users: bool,
-    pub(crate) passwords: Passwords,
-    pub token_expiry: TokenExpiry,
-    pub(crate) audit: Option<AuditLog>,
-    /// The source of the letters of simple tokens.
-    pub(crate) random: RandomNumbers,
-}
-
-/// Returns the next random number.
-pub type RandomNumbers = Box<dyn Fn() -> u64 + Send + Sync>;
-
-pub(crate) enum Provider {
-    None,
-    Simple,
-    Jwt(Box<JwtKeys>),
-}
-
-/// Why authentication cannot be set up.
-#[derive(Debug, thiserror::Error)]
-pub enum AuthSetupError {
-    #[error("--auth-token: {0}")]
-    Token(String),
-    #[error("--audit-log: {path} can't be opened: {source}")]
-    Audit { path: String, source: std::io::Error },
-    #[error("cannot start the thread of the audit log: {0}")]
-    Thread(std::io::Error),
-}
-
-impl Authenticator {
-    /// Reads the keys of signed tokens and opens the audit log, if there are to be any.
-    ///
-    /// # Errors
-    /// When one of them cannot be read or opened.
-    pub fn new(config: &AuthConfig) -> Result<Self, AuthSetupError> {
-        let tokens = match &config.tokens {
-            TokenConfig::None => Provider::None,
-            TokenConfig::Simple => Provider::Simple,
-            TokenConfig::Jwt(jwt) => Provider::Jwt(Box::new(JwtKeys::load(jwt).map_err(AuthSetupError::Token)?)),
-        };
-        Ok(Self {
-            tokens,
-            certificates_name_users: config.certificates_name_users,
-            passwords: Passwords::new(config.bcrypt_cost),
-            token_expiry: TokenExpiry::new(config.token_ttl),
-            audit: config.audit.as_ref().map(AuditLog::open).transpose()?,
-            random: Box::new(random_number),
-        })
-    }
-
-    /// Replaces the hashing of passwords and the source of tokens, so that a run can be repeated.
-    pub fn with_sources(self, passwords: Passwords, random: RandomNumbers) -> Self {
-        Self { passwords, random, ..self }
-    }
-
-    /// The audit log, if one is kept.
-    pub fn audit(&self) -> Option<&AuditLog> {
-        self.audit.as_ref()
-    }
-}
-
-impl Default for Authenticator {
-    /// Simple tokens and no audit log, as by default.
-    fn default() -> Self {
-        Self::new(&AuthConfig::default()).expect("by default no file is read and none opened")
-    }
-}
-
-#[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
-fn random_number() -> u64 {
-    rand::random()
-}

@@ -2,6 +2,8 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use crate::security::audit::AuditTarget;
+
 /// How users are authenticated, and where changes are logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthConfig {
@@ -34,13 +36,6 @@ pub struct JwtConfig {
     pub public_key: Option<PathBuf>,
     pub private_key: Option<PathBuf>,
     pub ttl: Duration,
-}
-
-/// Where the audit log is written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AuditTarget {
-    Stderr,
-    File(PathBuf),
 }
 
 impl Default for AuthConfig {

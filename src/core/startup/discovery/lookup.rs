@@ -1,10 +1,9 @@
 //! Finds members and client endpoints in DNS: queries the service with TLS and the one without.
 
 use super::{
-    DiscoveryError,
+    error::DiscoveryError,
     resolver::SrvResolver,
-    srv,
-    srv::{CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
+    srv::{self, CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
     url_target::UrlTarget,
 };
 use crate::config::{InitialMember, SrvDiscovery};

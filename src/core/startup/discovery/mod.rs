@@ -8,6 +8,7 @@
 //! The result is a list like that of `--initial-cluster`. [`url_target`] compares URLs that may
 //! lead to the same host.
 
+mod error;
 mod lookup;
 pub mod registry;
 mod resolver;
@@ -15,57 +16,7 @@ mod service;
 pub(crate) mod srv;
 pub(crate) mod url_target;
 
-use thiserror::Error;
-
-use crate::security::tls::connect::UrlRefused;
-
+pub use error::DiscoveryError;
 pub(crate) use lookup::server_members;
 pub use lookup::{client_endpoints, client_records};
 pub use service::join;
-
-/// Why the members were not found.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum DiscoveryError {
-    /// The system's resolver configuration cannot be read.
-    #[error("the name servers to ask are not known: {0}")]
-    NoNameServer(String),
-    /// A DNS query failed.
-    #[error("looking up the SRV records of {name}: {reason}")]
-    Lookup { name: String, reason: String },
-    /// The domain has no SRV records for the service.
-    #[error("DNS has no SRV records of {tls} or {plain}")]
-    NoRecords { tls: String, plain: String },
-    #[error(
-        "no SRV record of {service} leads to this member's --initial-advertise-peer-urls={}; there are {}",
-        .advertised.join(","), .found.join(",")
-    )]
-    OwnRecordMissing { service: String, advertised: Vec<String>, found: Vec<String> },
-    #[error("the SRV record {found} leads to this member, but --initial-advertise-peer-urls={} has another scheme", .advertised.join(","))]
-    OtherScheme { found: String, advertised: Vec<String> },
-    /// A TLS file cannot be read or used.
-    #[error("the discovery service can't be called with TLS: {0}")]
-    Tls(String),
-    #[error("--discovery-endpoints: {0}")]
-    BadEndpoint(UrlRefused),
-    /// The service was unreachable for too long.
-    #[error("the discovery service can't be reached ({}): {reason}", .endpoints.join(","))]
-    Unreachable { endpoints: Vec<String>, reason: String },
-    /// The service refused the request permanently.
-    #[error("the discovery service refuses to {what}: {reason}")]
-    Refused { what: &'static str, reason: String },
-    #[error("the discovery service has no size for the token {token}; make one with `quorate discovery new --size=N`")]
-    NoSize { token: String },
-    #[error("the size {value:?} of the discovery token {token} is not a number from 1 to {}", registry::SIZE_MAX)]
-    BadSize { token: String, value: String },
-    /// Enough other members have registered under the token.
-    #[error(
-        "the cluster of the discovery token {token} is full: its {size} members are {}. A further member joins with `quorate \
-         member add` and --initial-cluster-state=existing",
-        .members.join(", ")
-    )]
-    Full { token: String, size: usize, members: Vec<String> },
-    #[error("another member ({id}) has registered with the name {name} under the discovery token; give each its own --name")]
-    NameTaken { name: String, id: String },
-    #[error("this member's registration under the discovery token {token} was deleted while it waited for the others")]
-    RegistrationLost { token: String },
-}

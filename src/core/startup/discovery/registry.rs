@@ -10,12 +10,11 @@
 
 use bytes::Bytes;
 
-use super::DiscoveryError;
+use super::error::DiscoveryError;
+pub use super::error::SIZE_MAX;
 use crate::config::InitialMember;
 
 const PREFIX: &str = "/_etcd/registry";
-/// Largest valid cluster size.
-pub const SIZE_MAX: usize = 1000;
 
 /// A registered member.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use hickory_resolver::{
     proto::rr::{RData, RecordType},
 };
 
-use super::{DiscoveryError, srv::SrvRecord};
+use super::{error::DiscoveryError, srv::SrvRecord};
 
 /// Timeout of a query, including all retries and name servers.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -24,7 +24,7 @@ use tonic::{
 };
 
 use super::{
-    DiscoveryError,
+    error::DiscoveryError,
     registry::{self, Registration},
 };
 use crate::{

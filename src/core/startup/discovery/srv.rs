@@ -2,7 +2,7 @@
 //!
 //! Source: RFC 2782 for the order; etcd 3.7 for the names, and for one member per record.
 
-use super::{DiscoveryError, url_target::UrlTarget};
+use super::{error::DiscoveryError, url_target::UrlTarget};
 use crate::config::InitialMember;
 
 /// Service name for peer ports.

@@ -3,8 +3,10 @@
 use std::cmp::Ordering;
 
 use super::{
-    super::discovery::url_target::{UrlTarget, same_targets},
-    JoinError,
+    super::{
+        discovery::url_target::{UrlTarget, same_targets},
+        error::JoinError,
+    },
     asking::{Answer, KnownMember},
 };
 use crate::{

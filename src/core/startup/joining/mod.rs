@@ -21,18 +21,16 @@ mod matching;
 
 use std::time::Duration;
 
-use thiserror::Error;
-
 use super::{
-    ServeError,
     discovery::{self, DiscoveryError},
-    opening::identity_from_flags,
+    error::{JoinError, ServeError},
+    new_member::NewMember,
 };
 use crate::{
     config::{ClusterSource, ServerConfig, SrvDiscovery},
     server::Identity,
 };
-use quorate_state::membership::{Member, member_id};
+use quorate_state::membership::member_id;
 
 /// How long the members of an existing cluster may be unreachable.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,77 +38,6 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 const ANSWERS_WITHOUT_THIS_MEMBER_MAX: u32 = 4;
 /// Pause between two rounds of queries.
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Identity of a new member, and what its log starts with.
-#[derive(Clone, Debug)]
-pub(crate) struct NewMember {
-    pub identity: Identity,
-    /// The first log entries; empty for a member that joins.
-    pub members: Vec<Member>,
-    /// Ids and peer URLs of the other members, for a member that joins.
-    pub peers: Vec<(u64, Vec<String>)>,
-    /// The cluster's term, for a member that joins. 0 if it is not known.
-    pub term: u64,
-}
-
-/// Why a member with a new data directory does not start. Nothing has been written.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub enum JoinError {
-    #[error(transparent)]
-    Discovery(#[from] DiscoveryError),
-    #[error(
-        "--initial-cluster-state=existing, but --initial-cluster names no other member than this one, {name}; list all members of \
-         the cluster to join"
-    )]
-    NobodyToAsk { name: String },
-    #[error(
-        "--initial-cluster-state=existing with --discovery-endpoints: a discovery service only knows how a cluster began; list its \
-         members in --initial-cluster"
-    )]
-    ServiceOfExisting,
-    #[error("no member of the cluster to join can be reached: {}", .tried.join("; "))]
-    NobodyAnswers { tried: Vec<String> },
-    #[error(
-        "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; add it first: quorate member add \
-         {name} --peer-urls={}",
-        .peer_urls.join(","), .cluster.join(", "), .peer_urls.join(",")
-    )]
-    NotInCluster { name: String, peer_urls: Vec<String>, cluster_id: u64, cluster: Vec<String> },
-    #[error(
-        "--initial-cluster lists {} members, {}, but the cluster has {}, {}; list just these",
-        .listed.len(), .listed.join(", "), .cluster.len(), .cluster.join(", ")
-    )]
-    OtherCount { listed: Vec<String>, cluster: Vec<String> },
-    #[error("--initial-cluster lists {listed}, which is not a member of the cluster; its members are {}", .cluster.join(", "))]
-    NoSuchMember { listed: String, cluster: Vec<String> },
-    #[error("the URLs in --initial-cluster lead to different clusters: {first:x} and {second:x}")]
-    TwoClusters { first: u64, second: u64 },
-    #[error(
-        "the cluster has version {cluster}, and this program can join clusters from version {min} to {max}; use a program of the \
-         cluster's version"
-    )]
-    OtherVersion { cluster: String, min: &'static str, max: &'static str },
-    #[error(
-        "member {id:x} ({name}) has already been bootstrapped: {asked} knows it as a started member of cluster {cluster_id:x}, but \
-         --data-dir={data_dir} is empty. A member that lost its data must not return under its old id, because it may have lost \
-         votes or entries that it had confirmed. Put the data directory back, or give the member a new id: quorate member replace {id:x} {name} \
-         --peer-urls={}",
-        .peer_urls.join(",")
-    )]
-    AlreadyStarted { id: u64, name: String, asked: String, cluster_id: u64, data_dir: String, peer_urls: Vec<String> },
-    #[error(
-        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
-         add it again: quorate member add {name} --peer-urls={} (unless `member replace` did that), \
-         and start it with --initial-cluster-state=existing and an empty \
-         --data-dir",
-        .peer_urls.join(",")
-    )]
-    Removed { id: u64, name: String, asked: String, cluster_id: u64, peer_urls: Vec<String> },
-    #[error(
-        "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
-    )]
-    AddedToExisting { name: String, asked: String, cluster_id: u64 },
-}
 
 /// Determines the identity of a member with a new data directory, and its cluster.
 ///
@@ -121,9 +48,9 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
     if config.join_existing {
         return Ok(join(&listed).await?);
     }
-    let (identity, members) = identity_from_flags(&listed)?;
-    refuse_used_id(&listed, identity).await?;
-    Ok(NewMember { identity, members, peers: Vec::new(), term: 0 })
+    let member = NewMember::from_flags(&listed)?;
+    refuse_used_id(&listed, member.identity).await?;
+    Ok(member)
 }
 
 /// Returns the peer URLs of the other members, for a member that has joined but not applied them
@@ -217,13 +144,6 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
         };
         tracing::warn!(%error, "cannot join the cluster yet; trying again");
         tokio::time::sleep(ROUND_INTERVAL).await;
-    }
-}
-
-impl JoinError {
-    /// Returns whether a later answer may be different.
-    fn is_temporary(&self) -> bool {
-        matches!(self, Self::NotInCluster { .. } | Self::OtherCount { .. } | Self::NoSuchMember { .. })
     }
 }
 

@@ -5,13 +5,19 @@
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
-use super::{
-    SignError,
-    signature::{PrivateKey, PublicKey},
-};
+use super::signature::{PrivateKey, PublicKey};
 
 /// The smallest number of seconds that does not fit a `u64`.
 const SECS_END: f64 = u64::MAX as f64;
+
+/// Why a token cannot be signed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum SignError {
+    #[error("token signing attempted with verify-only key")]
+    VerifyOnly,
+    #[error("{0}")]
+    Internal(String),
+}
 
 #[derive(Deserialize)]
 struct Header {

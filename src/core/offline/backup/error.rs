@@ -1,0 +1,61 @@
+//! The errors of work on backups and on etcd's data directories.
+
+use std::{io, path::Path};
+
+use crate::offline::recovery::RecoveryError;
+use quorate_raft::LogFault;
+use quorate_state::etcd::EtcdFileError;
+use quorate_storage::{backend::BackendError, bbolt::BboltError, data_dir::DataDirError, etcd_log::EtcdLogError};
+
+/// Why a snapshot or a directory cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error("{path}: {source}")]
+    Io { path: String, source: io::Error },
+    #[error("{path} cannot be used: {source}")]
+    File { path: String, source: EtcdFileError },
+    #[error(
+        "{path} has no SHA-256 at its end: it is incomplete, or it is the database file of a member; for the latter, use \
+         snapshot restore --skip-hash-check"
+    )]
+    NoDigest { path: String },
+    #[error("{path} is not the data directory of an etcd member: it has no member/snap/db")]
+    NoEtcdMember { path: String },
+    #[error("{path} is used by a running etcd; stop it first")]
+    InUse { path: String },
+    #[error("{path} has no storage version; run etcd 3.5 on it first")]
+    NoStorageVersion { path: String },
+    #[error("entry {index} of the write-ahead log is of an unknown kind: it may come from a newer etcd")]
+    UnknownEntry { index: u64 },
+    #[error("--bump-revision and --mark-compacted must be given together")]
+    BumpAlone,
+    #[error("the snapshot has no SHA-256 at its end: the server has not sent all of it")]
+    Unfinished,
+    #[error("the snapshot was damaged in transit: its SHA-256 is wrong; try again")]
+    DamagedOnWay,
+    #[error(transparent)]
+    EtcdLog(#[from] EtcdLogError),
+    #[error(transparent)]
+    Recovery(#[from] RecoveryError),
+    #[error(transparent)]
+    DataDir(#[from] DataDirError),
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+    #[error(transparent)]
+    Log(#[from] LogFault),
+}
+
+/// Names the file in the error of an operation on it.
+pub(super) fn io_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
+    move |source| BackupError::Io { path: path.display().to_string(), source }
+}
+
+/// Names the file in an error about its contents.
+pub(super) fn at<E: Into<EtcdFileError>>(path: &Path) -> impl Fn(E) -> BackupError {
+    move |error| match error.into() {
+        EtcdFileError::File(BboltError::Io(source)) => io_at(path)(source),
+        EtcdFileError::File(BboltError::NoDigest) => BackupError::NoDigest { path: path.display().to_string() },
+        EtcdFileError::Backend(error) => error.into(),
+        source => BackupError::File { path: path.display().to_string(), source },
+    }
+}

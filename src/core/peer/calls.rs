@@ -1,0 +1,51 @@
+//! Calls between members that have a response, unlike Raft messages. `forward` implements them.
+
+use std::{pin::Pin, sync::Arc};
+
+use quorate_proto::peer as wire;
+
+/// Calls that only the leader can answer. Implemented by [`Outbox`].
+pub trait LeaderLink: Send + Sync + 'static {
+    /// Renews leases at the leader and returns their TTLs in seconds, or 0 for a lease that does
+    /// not exist.
+    ///
+    /// The result may cover only the first lease, because older leaders renew one at a time. Fails
+    /// with `Unavailable` while the leader cannot be reached. Renewing twice does no harm, so the
+    /// caller may try again, also with another leader.
+    fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
+    /// Asks the leader for the remaining time of a lease, and with `keys` for its keys.
+    fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
+    /// Asks the leader to promote a learner to a voter. If the call fails, the learner may have
+    /// been promoted nevertheless.
+    fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
+}
+
+/// The leader's response, or a tonic status that is returned to the client unchanged.
+pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>> + Send>>;
+
+/// Asks other members for the hash of their data. Implemented by [`Outbox`].
+pub trait HashLink: Send + Sync {
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
+}
+
+/// What a hash covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HashScope {
+    /// All history up to a revision.
+    History(i64),
+    /// The same, as it was computed for the compaction at this revision.
+    Compaction(i64),
+    /// The changes of the main revisions `(after, to]`.
+    Changes { after: i64, to: i64 },
+}
+
+/// What a damaged member asks of another one.
+pub enum RepairStep {
+    /// Raise its alarm.
+    Report,
+    /// Check over this link that a quorum has the same data. Commit a new entry and flush it, so that a
+    /// snapshot contains it.
+    Fetch(Arc<dyn HashLink>),
+    /// Disarm its alarm.
+    Finish,
+}

@@ -1,0 +1,75 @@
+//! What the transport needs from the running member: it delivers messages, calls and events there.
+
+use std::time::Duration;
+
+use quorate_proto::peer as wire;
+
+use super::{
+    calls::{HashScope, LeaderFuture, RepairStep},
+    directories::DirectoryMismatch,
+    snapshot::traits::SnapshotSink,
+};
+
+/// Receives messages from other members and events of the links. Implemented by `server`.
+///
+/// A method may block only if its documentation allows it.
+pub trait Inbound: Send + Sync + 'static {
+    /// Delivers Raft messages. They are dropped when the mailbox is full, because Raft sends them
+    /// again. Messages from removed members are dropped too.
+    fn deliver(&self, messages: Vec<wire::Message>);
+    /// Returns whether this member knows that `member` was permanently removed from the cluster.
+    fn is_removed(&self, member: u64) -> bool;
+    /// Returns whether this member is a voter, as far as it knows.
+    fn votes(&self) -> bool;
+    /// Called when another member reports that this member was removed. `by_voter` is whether the
+    /// reporting member is a voter.
+    fn removal_reported(&self, by: u64, by_voter: bool);
+    /// Called when a connection to `member` was made and the data directory ids were compared.
+    /// After a disagreement, no messages are exchanged.
+    fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>);
+    /// Called when a message to this member could not be delivered.
+    fn unreachable(&self, member: u64);
+    /// Called when sending a snapshot to this member has ended.
+    fn snapshot_sent(&self, member: u64, ok: bool);
+    /// Called when a snapshot transfer to or from this member begins or ends.
+    fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent);
+    /// Called for each event on the links to this member.
+    fn link_event(&self, member: u64, event: LinkEvent);
+    /// Creates a file for a snapshot that is about to be received. May block.
+    ///
+    /// Returns `None` while another snapshot is being received, or while the member is stopping.
+    fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>>;
+    /// Renews leases if this member is the leader. Returns the TTL of each lease in seconds, or 0
+    /// if the lease does not exist.
+    fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
+    /// Returns what is described at [`wire::LeaseTimeToLiveReply`].
+    fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
+    /// Promotes a learner to a voter, if this member is the leader.
+    fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
+    /// Returns a hash, after everything that was acknowledged has been applied.
+    fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply>;
+    /// Takes a step for a damaged member. Returns whether an operator has requested its repair.
+    fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
+    /// Returns the cluster as this member knows it, and whether `member` was removed from it.
+    fn cluster(&self, member: u64) -> wire::ClusterAnswer;
+}
+
+/// An event on the links to a member, for metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkEvent {
+    Sent { bytes: usize },
+    Received { bytes: usize },
+    SendFailed,
+    ReceiveFailed,
+    Disconnected,
+    RoundTrip(Duration),
+}
+
+/// An event of a snapshot transfer, for metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotTransferEvent {
+    SendBegan,
+    SendEnded { ok: bool, took: Duration },
+    ReceiveBegan,
+    ReceiveEnded { ok: bool, took: Duration },
+}

@@ -1,0 +1,57 @@
+//! Where a transfer reads its rows and where it stores them. `server/disk/snapshots.rs` implements both.
+
+use quorate_proto::peer as wire;
+
+use super::rows::{Block, PackedRows};
+
+/// Opens snapshots to send.
+pub trait SnapshotSource: Send + Sync + 'static {
+    /// Opens the newest durable state for reading.
+    ///
+    /// `message` is the one that Raft asked to send. Its snapshot metadata is replaced by the
+    /// metadata of the opened state, which is never older.
+    fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String>;
+    /// Checks whether the snapshot may stay open. Called about once a second, also while the
+    /// receiver accepts no data.
+    ///
+    /// # Errors
+    /// The reason why it must be closed.
+    fn may_stay_open(&self) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// A snapshot that is open for reading. Its content does not change while it is open.
+pub struct OpenSnapshot {
+    pub header: wire::Message,
+    pub reader: Box<dyn SnapshotReader>,
+}
+
+/// Reads an open snapshot in the order of tables and keys. Its methods may block.
+pub trait SnapshotReader: Send {
+    /// Fills an empty block with the next rows of one table, until the block is full or the table
+    /// ends.
+    ///
+    /// Returns the name of the table, or `None` at the end of the snapshot.
+    fn read(&mut self, block: &mut Block) -> Result<Option<String>, String>;
+    /// Continues after the given row, which must have been read before. `None` continues at the
+    /// start.
+    fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String>;
+}
+
+/// The position of a row: its table and key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RowPosition {
+    pub table: String,
+    pub key: Vec<u8>,
+}
+
+/// Stores a snapshot that is being received. Dropping it before [`Self::finish`] discards the
+/// snapshot.
+pub trait SnapshotSink: Send {
+    /// Stores rows of one table in key order. Each table is complete before the next one begins.
+    fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String>;
+    /// Makes the snapshot durable, passes it and its Raft message to the node, and returns its
+    /// applied index.
+    fn finish(self: Box<Self>) -> Result<u64, String>;
+}

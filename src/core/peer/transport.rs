@@ -1,0 +1,40 @@
+//! The interface through which a member sends Raft messages. The simulator replaces it.
+
+use std::{sync::Arc, time::Instant};
+
+use quorate_proto::peer as wire;
+
+/// Sends messages to other members. Implemented by [`Outbox`]. No method blocks.
+pub trait Transport: Send + Sync + 'static {
+    /// Sends each message to the member in its `to` field. If a queue is full, the message is
+    /// dropped and the member is reported as unreachable.
+    fn send(&self, messages: Vec<wire::Message>);
+    /// Sets the members to connect to: id and peer URLs. Links to all others are closed.
+    fn set_peers(&self, peers: Vec<(u64, Vec<String>)>);
+    /// Returns since when a member has been connected without interruption. `None` if it is not
+    /// connected.
+    fn active_since(&self, member: u64) -> Option<Instant>;
+    /// Returns the server version that a member last reported. `None` if it has not been asked yet.
+    fn version_of(&self, member: u64) -> Option<String>;
+}
+
+/// A shared handle of a transport.
+pub(crate) type SharedTransport = Arc<dyn Transport>;
+
+/// A transport without peers, for tests.
+#[cfg(test)]
+pub(crate) struct NoPeers;
+
+#[cfg(test)]
+impl Transport for NoPeers {
+    fn send(&self, _: Vec<wire::Message>) {}
+    fn set_peers(&self, _: Vec<(u64, Vec<String>)>) {}
+
+    fn active_since(&self, _: u64) -> Option<Instant> {
+        None
+    }
+
+    fn version_of(&self, _: u64) -> Option<String> {
+        None
+    }
+}

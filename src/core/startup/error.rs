@@ -1,0 +1,134 @@
+//! The reasons why a member does not start, or stops without being told to.
+
+use thiserror::Error;
+
+use super::discovery::DiscoveryError;
+use crate::{
+    config::BootstrapError,
+    listener::traces::TracesError,
+    offline::recovery::RecoveryError,
+    security::{tls::TlsError, users::AuthSetupError},
+};
+use quorate_raft::LogFault;
+use quorate_storage::{backend::BackendError, data_dir::DataDirError};
+
+/// Why a server did not start, or stopped without being told to. Each text is one line.
+#[derive(Debug, Error)]
+pub enum ServeError {
+    /// An address cannot be bound.
+    #[error(transparent)]
+    Listen(#[from] crate::listener::accept::ListenError),
+    /// A TLS file cannot be read or used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("--distributed-tracing-address must be HOST:PORT: {0}")]
+    Traces(#[from] TracesError),
+    /// Threads, timers or file descriptors are not available.
+    #[error("the runtime can't be started: {0}")]
+    Runtime(std::io::Error),
+    #[error(transparent)]
+    DataDir(#[from] DataDirError),
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+    #[error(transparent)]
+    Log(#[from] LogFault),
+    #[error(transparent)]
+    Bootstrap(#[from] BootstrapError),
+    /// The keys for tokens cannot be read, or the audit log cannot be opened.
+    #[error(transparent)]
+    Auth(#[from] AuthSetupError),
+    /// The other members cannot be removed (`--force-new-cluster`).
+    #[error(transparent)]
+    Recovery(#[from] RecoveryError),
+    /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
+    #[error(transparent)]
+    Join(#[from] JoinError),
+    /// The data directory was emptied while this member started.
+    #[error("data directory {data_dir} was in use a moment ago, and now is not; start again")]
+    IdentityGone { data_dir: String },
+    #[error(
+        "member {member:x} has been permanently removed from its cluster; to come back it must be added as a new member with an empty \
+         data directory: move {path} away and use 'quorate member add'"
+    )]
+    Removed { member: u64, path: String },
+    #[error(
+        "--quota-backend-bytes={quota} is below the {in_use} bytes that are stored; keep the earlier quota, then delete keys and compact"
+    )]
+    QuotaBelowData { quota: i64, in_use: u64 },
+    /// The directory is now marked as damaged. Another start waits for the repair.
+    #[error("{0}")]
+    Damaged(String),
+    #[error(
+        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. The damage: {reason}"
+    )]
+    NotRepaired { reason: String, failure: String },
+    /// A thread reported a fault.
+    #[error("this member cannot continue: {0}")]
+    Fault(String),
+}
+
+/// Why a member with a new data directory does not start. Nothing has been written.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub enum JoinError {
+    #[error(transparent)]
+    Discovery(#[from] DiscoveryError),
+    #[error(
+        "--initial-cluster-state=existing, but --initial-cluster names no other member than this one, {name}; list all members of \
+         the cluster to join"
+    )]
+    NobodyToAsk { name: String },
+    #[error(
+        "--initial-cluster-state=existing with --discovery-endpoints: a discovery service only knows how a cluster began; list its \
+         members in --initial-cluster"
+    )]
+    ServiceOfExisting,
+    #[error("no member of the cluster to join can be reached: {}", .tried.join("; "))]
+    NobodyAnswers { tried: Vec<String> },
+    #[error(
+        "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; add it first: quorate member add \
+         {name} --peer-urls={}",
+        .peer_urls.join(","), .cluster.join(", "), .peer_urls.join(",")
+    )]
+    NotInCluster { name: String, peer_urls: Vec<String>, cluster_id: u64, cluster: Vec<String> },
+    #[error(
+        "--initial-cluster lists {} members, {}, but the cluster has {}, {}; list just these",
+        .listed.len(), .listed.join(", "), .cluster.len(), .cluster.join(", ")
+    )]
+    OtherCount { listed: Vec<String>, cluster: Vec<String> },
+    #[error("--initial-cluster lists {listed}, which is not a member of the cluster; its members are {}", .cluster.join(", "))]
+    NoSuchMember { listed: String, cluster: Vec<String> },
+    #[error("the URLs in --initial-cluster lead to different clusters: {first:x} and {second:x}")]
+    TwoClusters { first: u64, second: u64 },
+    #[error(
+        "the cluster has version {cluster}, and this program can join clusters from version {min} to {max}; use a program of the \
+         cluster's version"
+    )]
+    OtherVersion { cluster: String, min: &'static str, max: &'static str },
+    #[error(
+        "member {id:x} ({name}) has already been bootstrapped: {asked} knows it as a started member of cluster {cluster_id:x}, but \
+         --data-dir={data_dir} is empty. A member that lost its data must not return under its old id, because it may have lost \
+         votes or entries that it had confirmed. Put the data directory back, or give the member a new id: quorate member replace {id:x} {name} \
+         --peer-urls={}",
+        .peer_urls.join(",")
+    )]
+    AlreadyStarted { id: u64, name: String, asked: String, cluster_id: u64, data_dir: String, peer_urls: Vec<String> },
+    #[error(
+        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
+         add it again: quorate member add {name} --peer-urls={} (unless `member replace` did that), \
+         and start it with --initial-cluster-state=existing and an empty \
+         --data-dir",
+        .peer_urls.join(",")
+    )]
+    Removed { id: u64, name: String, asked: String, cluster_id: u64, peer_urls: Vec<String> },
+    #[error(
+        "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
+    )]
+    AddedToExisting { name: String, asked: String, cluster_id: u64 },
+}
+
+impl JoinError {
+    /// Returns whether a later answer may be different.
+    pub(super) fn is_temporary(&self) -> bool {
+        matches!(self, Self::NotInCluster { .. } | Self::OtherCount { .. } | Self::NoSuchMember { .. })
+    }
+}
