@@ -46,15 +46,16 @@ pub mod migration {
     tonic::include_proto!("quorate.migration");
 }
 
-/// Usage, quotas and repair.
+/// Usage, prefix quotas and repair.
 pub mod storage {
     tonic::include_proto!("quorate.storage");
 }
 
 /// gRPC metadata that etcd does not have.
 pub mod metadata {
-    /// On a member list's request: the id, in hexadecimal, or the name of a member. On the response: `true` if it was removed from the
-    /// cluster, else `false`. Both are bytes of UTF-8. etcd ignores it.
+    /// In a `MemberList` request, this holds the name or the hexadecimal id of a member. In the
+    /// response, it is `true` if that member was removed, else `false`. Both are UTF-8. etcd
+    /// ignores it.
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
 }
 

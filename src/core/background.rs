@@ -13,9 +13,6 @@ use tracing::debug;
 const NICENESS: i32 = 7;
 
 /// Runs `work` on a new low-priority thread.
-///
-/// # Errors
-/// If the system cannot start a thread.
 pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
     let body = move || {
         lower_priority();

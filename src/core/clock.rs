@@ -1,7 +1,8 @@
-//! Clocks: the only place in `core` that reads the time or waits for it.
+//! Clocks: the only place in this crate that reads the system's time.
 //!
-//! Pure code gets the time as an argument. Code that waits uses a [`Clock`]. A server uses the
-//! system's clock. The simulator runs the same code with its own [`TimeSource`].
+//! Pure code gets the time as an argument. Code that the simulator also runs reads the time and
+//! waits through a [`Clock`]. A server passes the system's clock, and the simulator its own
+//! [`TimeSource`].
 
 use std::{
     future::{Future, poll_fn},
@@ -23,7 +24,6 @@ pub fn unix_millis() -> u64 {
     wall_time().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 
-/// Reads the wall clock.
 #[expect(clippy::disallowed_methods, reason = "the one place of core that reads the wall clock")]
 pub(crate) fn wall_time() -> SystemTime {
     SystemTime::now()
@@ -100,7 +100,7 @@ impl Clock {
     }
 }
 
-/// See [`Clock::ticker`].
+/// Wakes a task periodically; created by [`Clock::ticker`].
 pub struct Ticker {
     clock: Clock,
     period: Duration,

@@ -16,7 +16,7 @@ use crate::{
 use quorate_storage::data_dir;
 use thiserror::Error;
 
-/// A listening address with the URL that it was given as.
+/// An address to listen on, with the URL that it was parsed from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenUrl {
     /// As given, for example `http://127.0.0.1:2379`.
@@ -117,8 +117,8 @@ impl Default for ServiceDiscovery {
     }
 }
 
-/// All settings of a server. `cmd/serve` validates each field; relations between fields are checked
-/// again at start.
+/// All settings of a server. A field without a comment holds the flag of `quorate serve` with that
+/// name. `cmd/serve` validates each field; relations between fields are checked again at start.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     pub name: String,
@@ -163,7 +163,7 @@ pub struct ServerConfig {
     pub max_concurrent_streams: u32,
     /// Limit for response bytes that clients have not read yet; 0 means a quarter of the memory, at most 512 MiB.
     pub max_unread_bytes: usize,
-    /// In bytes; 0 means the default of 2 GiB, a negative number means no quota.
+    /// The space quota in bytes; 0 means the default of 2 GiB, a negative number means no limit.
     pub quota_backend_bytes: i64,
     pub snapshot_catchup_entries: u64,
     pub watch_progress_notify_interval: Duration,

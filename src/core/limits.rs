@@ -1,18 +1,17 @@
 //! Limits and defaults of the server.
 //!
-//! Each constant has its unit in the name and its reason beside it. Assertions at the end check the
-//! relations between them.
+//! Each constant has its unit in the name. Assertions at the end check the relations between them.
 
 use std::time::Duration;
 
 /// Largest replicated request: bytes of the encoded proposal. Source: etcd's `--max-request-bytes`.
 pub const REQUEST_BYTES_MAX: usize = 1536 * 1024;
-/// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before the transport rejects it. Source:
-/// etcd 3.7.
+/// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before it is rejected without being
+/// decoded. Source: etcd 3.7, `server/config/config.go`.
 pub(crate) const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 /// Operations in one branch of a transaction. Source: etcd's `--max-txn-ops`.
 pub const TXN_OPS_MAX: usize = 128;
-/// Largest TTL of a lease, in seconds. Source: etcd 3.7.
+/// Largest TTL of a lease, in seconds. Source: etcd 3.7, `server/lease/lessor.go`.
 pub(crate) const LEASE_TTL_SECS_MAX: i64 = 9_000_000_000;
 /// Committed entries that are not applied yet. Above this, requests fail with "too many requests".
 /// Writes of clients wait for capacity long before, so only a member that is far behind reaches it.
@@ -21,13 +20,13 @@ pub(crate) const APPLY_BACKLOG_MAX: u64 = 50_000;
 pub const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election starts. Source: etcd's `--election-timeout`.
 pub const ELECTION_TICKS: usize = 10;
-/// Default storage quota, in bytes. Source: etcd 3.7.
+/// Default space quota, in bytes. Source: etcd 3.7, `server/storage/quota.go`.
 pub(crate) const QUOTA_BYTES_DEFAULT: i64 = 2 * 1024 * 1024 * 1024;
 /// Log entries kept after a flush, for followers that lag. Source: etcd's
 /// `--snapshot-catchup-entries`.
 pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
 /// Responses queued for one watch stream. When the queue is full, its watchers catch up from
-/// history later. Source: etcd 3.7.
+/// history later. Source: etcd 3.7, `server/storage/mvcc/watchable_store.go`.
 pub(crate) const WATCH_QUEUE_RESPONSES: usize = 128;
 /// Bytes of events queued for one watch stream, which bounds the cost of a client that does not
 /// read. An empty queue also accepts a single larger response.
@@ -37,32 +36,31 @@ pub(crate) const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
 /// once but counts for each of them.
 pub(crate) const WATCH_QUEUES_BYTES: usize = 256 * 1024 * 1024;
 /// Memory for the watchers of one stream. A watcher counts as about 500 bytes plus its keys, so
-/// this allows about 250,000 watchers with short keys. etcd has no such limit.
+/// this allows about 250,000 watchers with short keys.
 pub(crate) const WATCHERS_BYTES_PER_STREAM: usize = 144 * 1024 * 1024;
 /// Memory for all watchers together.
 pub(crate) const WATCHERS_BYTES: usize = 2 * 1024 * 1024 * 1024;
 /// Memory that each stream may always use for its watchers, even when [`WATCHERS_BYTES`] is
 /// reached.
 pub(crate) const WATCHERS_BYTES_GUARANTEED: usize = 128 * 1024;
-/// Unanswered requests of one watch stream. Further requests wait in the transport, which applies
-/// backpressure.
+/// Unanswered requests of one watch stream. Further requests are not read, so HTTP/2 flow control
+/// slows the client.
 pub(crate) const WATCH_REQUESTS_IN_FLIGHT: usize = 16;
 /// Revisions queued for the watch thread. Above this, watchers read them from history.
 pub(crate) const WATCH_FEED_REVISIONS: usize = 16 * 1024;
 /// Bytes of keys and records in that queue.
 pub(crate) const WATCH_FEED_BYTES: usize = 32 * 1024 * 1024;
-/// The part of the memory for calls of clients, and by default also for unread responses: one
-/// quarter.
+/// The calls of clients may use the memory divided by this. By default, unread responses may use as
+/// much again.
 pub(crate) const CLIENT_MEMORY_DIVISOR: usize = 4;
 /// Lower bound of the default limit for unread responses: a large response must be possible even
 /// with little memory.
 pub(crate) const UNREAD_BYTES_MIN: usize = 256 * 1024 * 1024;
 /// The default limit for unread responses on a machine with much memory. Large ranges are sent in
-/// parts, so more would not help anyone.
+/// parts, so a higher limit would not make them faster.
 pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
-/// Largest response of a transaction, and of a write that returns previous values, in bytes. A
-/// transaction may read one large value thousands of times. A plain range has no such limit; etcd's
-/// only limit is the 2 GiB of gRPC.
+/// Largest response of a transaction, and of a write that returns previous values, in bytes. These
+/// responses are built in one piece. A plain range has no such limit, because it is sent in parts.
 pub(crate) const TXN_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Response bytes that a write may always use, even when the limit for unread responses is reached.
 pub(crate) const WRITE_RESPONSE_BYTES_GUARANTEED: usize = 64 * 1024;
@@ -77,8 +75,8 @@ pub(crate) const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.1";
-/// The version that members report to each other. Builds without the suffix do not know quotas for
-/// prefixes, downgrades and repairs.
+/// The version that members report to each other. Builds without the suffix do not know prefix
+/// quotas, downgrades and repairs.
 pub(crate) const PEER_VERSION: &str = "3.7.1+2";
 pub(crate) use quorate_state::membership::CLUSTER_VERSION;
 

@@ -16,7 +16,7 @@ use prost::{DecodeError, Message, Name};
 use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, MessageDescriptor, SerializeOptions};
 use serde::{Serialize, Serializer};
 
-/// The program whose JSON is written.
+/// Which of etcd's two JSON forms is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     Gateway,
@@ -38,7 +38,7 @@ impl JsonMessage {
     /// Decodes a message of the type `name`, such as `etcdserverpb.PutResponse`.
     ///
     /// # Errors
-    /// `encoded` is no message of this type.
+    /// If `encoded` is not a message of this type.
     ///
     /// # Panics
     /// If the client API has no such type.
@@ -83,16 +83,17 @@ impl MessageType {
     /// Decodes a message.
     ///
     /// # Errors
-    /// `encoded` is no message of this type.
+    /// If `encoded` is not a message of this type.
     pub fn decode(&self, encoded: impl Buf, style: Style) -> Result<JsonMessage, DecodeError> {
         Ok(JsonMessage { message: DynamicMessage::decode(self.0.clone(), encoded)?, style })
     }
 
-    /// Reads a message from JSON, and appends it encoded to `out`. Ignores what comes after it.
+    /// Reads a message from JSON, and appends it encoded to `out`. Text after the first JSON value
+    /// is ignored.
     ///
-    /// As etcd's gateway, accepts field names in snake_case and camelCase, integers as numbers and
-    /// strings, enums as names and numbers, and both alphabets of base64. Ignores unknown fields
-    /// and unknown names of enums.
+    /// Like etcd's JSON gateway, it accepts field names in snake_case and camelCase, integers as
+    /// numbers and strings, enums as names and numbers, and both alphabets of base64. Ignores
+    /// unknown fields and unknown names of enums.
     ///
     /// # Errors
     /// The JSON is malformed, or a value does not fit its field.
@@ -109,7 +110,7 @@ impl MessageType {
 pub struct Field(FieldDescriptor);
 
 impl Field {
-    /// Its name in JSON.
+    /// Returns the name of the field in JSON.
     pub fn name(&self) -> &str {
         self.0.name()
     }
@@ -118,7 +119,7 @@ impl Field {
         self.0.is_list()
     }
 
-    /// The type of its messages. `None` if it has other values.
+    /// Returns the type of the field, or `None` if it is not a message.
     pub fn message(&self) -> Option<MessageType> {
         self.0.kind().as_message().cloned().map(MessageType)
     }

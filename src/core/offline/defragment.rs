@@ -23,19 +23,19 @@ pub enum Error {
     Defragment(#[from] DefragmentError),
 }
 
-/// Returns the size of the state file before and after.
+/// Rewrites the state file without its free pages. Returns its size in bytes before and after.
 pub fn defragment(data_dir: &Path) -> Result<(u64, u64), Error> {
     if !is_used(data_dir) {
         return Err(Error::NoMember(data_dir.display().to_string()));
     }
-    // The member could not open the new file.
+    // The new file would belong to this user, so the member could not open it.
     if let Ok(owner) = data_dir.join("identity").metadata().map(|file| file.uid())
         && owner != rustix::process::geteuid().as_raw()
     {
         return Err(Error::OtherOwner(owner));
     }
     let dir = Arc::new(DataDir::open(data_dir, None)?);
-    // Refuses a newer layout.
+    // Reading the identity fails if a newer version has written the directory.
     dir.identity()?;
     let state = dir.open_state()?;
     let before = state.sizes()?.allocated;

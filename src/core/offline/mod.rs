@@ -2,8 +2,8 @@
 //!
 //! - [`recovery`] creates a new cluster from the data of one member after the quorum is lost
 //! - [`defragment`] makes the state file as small as possible
-//! - [`snapshot`] moves data between etcd's file format and ours
-//! - [`new_cluster`] has what both need to create a cluster
+//! - [`backup`] saves and restores backups, and converts between etcd's data directories and ours
+//! - [`new_cluster`] sets the ids and members of the cluster that a recovery or a restore creates
 //! - [`scratch_store`] is the storage engine alone, for benchmarks
 
 pub mod backup;

@@ -55,10 +55,8 @@ impl NewCluster {
         Ok(Self { cluster_id, own: members[own].id, name: name.to_owned(), members })
     }
 
-    /// Replaces the members, the revision and the position in the log.
-    ///
-    /// # Errors
-    /// If the state cannot be read or written.
+    /// Makes `state` the first state of this cluster: writes its members, the applied position
+    /// `point` and `revision`. With `compacted`, all earlier history counts as compacted.
     pub(crate) fn take_over(&self, state: &dyn Durable, point: LogPoint, revision: i64, compacted: bool) -> Result<()> {
         let configuration = Configuration { voters: self.voters(), ..Configuration::default() };
         let applied = AppliedState { index: point.index, term: point.term, configuration };
@@ -84,18 +82,12 @@ impl NewCluster {
 }
 
 /// Deletes all rows of a small table.
-///
-/// # Errors
-/// If the state cannot be read or written.
 pub fn clear(state: &dyn Durable, table: Table) -> Result<()> {
     let keys = state.read()?.scan(table, &[])?.map(|row| row.map(|(key, _)| key.to_vec())).collect::<Result<Vec<_>>>()?;
     state.commit(&mut |batch| keys.iter().try_for_each(|key| batch.delete(table, key)))
 }
 
 /// Starts an empty log after `point`.
-///
-/// # Errors
-/// If it cannot be written.
 pub(crate) fn start_log(dir: &DataDir, point: LogPoint, term: u64) -> std::result::Result<(), LogFault> {
     let log = EngineLog::open(dir.log())?;
     let hard_state = Some(HardState { term: term.max(point.term), vote: 0, commit: point.index });

@@ -44,7 +44,7 @@ pub(crate) struct PeerListener {
     tls_access: Option<TlsAccess>,
 }
 
-/// A connection from a member.
+/// An accepted connection. It holds one of the slots that limit their number.
 pub(crate) struct Connection {
     io: IdleTimeout<tls::Stream>,
     /// Set until the HTTP/2 preface has arrived.
@@ -121,8 +121,7 @@ struct Opened {
 }
 
 impl Incoming {
-    /// # Errors
-    /// `InvalidInput` without any listener.
+    /// Merges the connections of `listeners`. Fails with `InvalidInput` if there are none.
     pub(crate) fn new(listeners: Vec<PeerListener>, limits: AcceptLimits) -> io::Result<Self> {
         if listeners.is_empty() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "no peer listener"));
@@ -231,8 +230,8 @@ impl Opener {
             let stream = opened.map_err(|error| (!matches!(error, HandshakeError::Gone)).then(|| error.to_string()))?;
             if let (false, Some(certificate), Some(remote)) = (tls.settings().skip_client_san, stream.peer_certificate(), remote)
             {
-                // The connection stays half-open during the check, so that names without a DNS answer
-                // keep it open no longer than silence would.
+                // The connection stays half-open during the check. So a slow DNS lookup has the
+                // same limits as a client that sends nothing.
                 let checking = tokio::time::timeout(self.limits.half_open_timeout, check_address(&certificate, remote.ip()));
                 match half_open.unless_evicted(checking).await {
                     Some(Ok(verdict)) => verdict.map_err(Some)?,

@@ -4,7 +4,7 @@ use std::{pin::Pin, sync::Arc};
 
 use quorate_proto::peer as wire;
 
-/// Calls that only the leader can answer. Implemented by [`Outbox`].
+/// Calls that only the leader can answer. Implemented by `Outbox`.
 pub trait LeaderLink: Send + Sync + 'static {
     /// Renews leases at the leader and returns their TTLs in seconds, or 0 for a lease that does
     /// not exist.
@@ -20,10 +20,10 @@ pub trait LeaderLink: Send + Sync + 'static {
     fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
 }
 
-/// The leader's response, or a tonic status that is returned to the client unchanged.
+/// The response of another member, or a gRPC status that is returned to the client unchanged.
 pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>> + Send>>;
 
-/// Asks other members for the hash of their data. Implemented by [`Outbox`].
+/// Asks other members for the hash of their data. Implemented by `Outbox`.
 pub trait HashLink: Send + Sync {
     fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
 }
@@ -33,7 +33,7 @@ pub trait HashLink: Send + Sync {
 pub enum HashScope {
     /// All history up to a revision.
     History(i64),
-    /// The same, as it was computed for the compaction at this revision.
+    /// All history up to a revision, as it was hashed for the compaction at that revision.
     Compaction(i64),
     /// The changes of the main revisions `(after, to]`.
     Changes { after: i64, to: i64 },
@@ -41,11 +41,11 @@ pub enum HashScope {
 
 /// What a damaged member asks of another one.
 pub enum RepairStep {
-    /// Raise its alarm.
+    /// Raise the CORRUPT alarm for the damaged member.
     Report,
-    /// Check over this link that a quorum has the same data. Commit a new entry and flush it, so that a
-    /// snapshot contains it.
+    /// Prepare a snapshot: check over this link that a quorum has the same data, then commit a new
+    /// entry and flush it. `startup/repair.rs` explains why the snapshot must contain that entry.
     Fetch(Arc<dyn HashLink>),
-    /// Disarm its alarm.
+    /// Disarm the alarm, because the member is repaired.
     Finish,
 }

@@ -31,7 +31,7 @@ struct State {
     is_outage_logged: bool,
 }
 
-/// Since when the streams of one kind have been up.
+/// Since when the stream of one route has been up, for the connection that each side made.
 #[derive(Default)]
 struct Sides {
     own: Option<Instant>,

@@ -78,14 +78,14 @@ pub(crate) enum DialError {
 impl DialError {
     /// Returns whether an operator must act. Such an error does not go away by waiting, unlike an
     /// outage.
-    pub(crate) fn is_refusal(&self) -> bool {
+    pub(crate) fn is_permanent(&self) -> bool {
         matches!(self, Self::Refused { .. } | Self::BadUrl(_) | Self::Removed { .. } | Self::OtherDirectories { .. })
     }
 
     /// Converts the status of a failed call to `url`.
     pub(crate) fn from_status(url: &str, status: &Status) -> Self {
         let (url, reason) = (url.to_owned(), causes(status));
-        if let Some(Removal { by_voter }) = Removal::said_by(status) {
+        if let Some(Removal { by_voter }) = Removal::from_status(status) {
             return Self::Removed { url, by_voter };
         }
         if status.code() == Code::FailedPrecondition { Self::Refused { url, reason } } else { Self::unreached(url, status) }
@@ -97,7 +97,7 @@ impl DialError {
     }
 }
 
-/// The refusal that a removed member gets.
+/// The error that calls of a removed member get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Removal {
     /// Whether the member that refuses the call is a voter.
@@ -108,7 +108,7 @@ pub(crate) struct Removal {
 const BY_VOTER: &str = "quorate-votes";
 
 impl Removal {
-    /// The status with which the call is refused.
+    /// Encodes the error as a gRPC status.
     pub(crate) fn status(self) -> Status {
         let mut status = Status::permission_denied("the member has been permanently removed from the cluster");
         if self.by_voter {
@@ -117,9 +117,9 @@ impl Removal {
         status
     }
 
-    /// Reads the refusal from the status of a failed call. No other refusal between members uses
-    /// this code.
-    pub(crate) fn said_by(status: &Status) -> Option<Self> {
+    /// Recognizes this error in the status of a failed call. No other error between members uses
+    /// `PermissionDenied`.
+    pub(crate) fn from_status(status: &Status) -> Option<Self> {
         (status.code() == Code::PermissionDenied).then(|| Self { by_voter: status.metadata().contains_key(BY_VOTER) })
     }
 }
@@ -140,16 +140,15 @@ pub(crate) struct Dialled {
 /// `keep_alive_timeout`.
 ///
 /// # Errors
-/// The first refusal, or else the error of the last URL.
+/// The first permanent error, or else the error of the last URL.
 pub(crate) async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
         match tokio::time::timeout(dialer.attempt_timeout, dial_one(url, dialer, to, keep_alive_timeout)).await {
             Ok(Ok(dialled)) => return Ok(dialled),
-            Ok(Err(error)) if !last.is_refusal() => last = error,
-            Ok(Err(_)) => {}
-            Err(_) if !last.is_refusal() => last = DialError::TimedOut { url: url.clone() },
-            Err(_) => {}
+            Ok(Err(error)) if !last.is_permanent() => last = error,
+            Err(_) if !last.is_permanent() => last = DialError::TimedOut { url: url.clone() },
+            Ok(Err(_)) | Err(_) => {}
         }
     }
     Err(last)
@@ -209,7 +208,7 @@ impl Service<Uri> for IdleTimeoutConnector {
     }
 }
 
-/// Returns the text of an error and its causes, without repetitions. Transport errors hide the
+/// Returns the text of an error and its causes, without repetitions. The errors of tonic hide the
 /// useful part in their causes.
 pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
     let mut text = match error.downcast_ref::<Status>() {
@@ -217,7 +216,7 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
         None => error.to_string(),
     };
     let mut cause = error.source();
-    // Limited, although no chain is expected to be longer than a handful.
+    // The limit guards against a chain of causes that never ends.
     for _ in 0..16 {
         let Some(error) = cause else { break };
         let below = error.to_string();

@@ -33,7 +33,8 @@ pub(crate) type DirectoryIds = BTreeMap<u64, u64>;
 /// Saves the known ids durably. May block.
 pub(crate) type SaveDirectories = Box<dyn Fn(&DirectoryIds) -> Result<(), String> + Send + Sync>;
 
-/// Stands for the cluster among the members, whose ids are never 0.
+/// The key under which the cluster's origin is stored among the directory ids. No member has the id
+/// 0.
 const CLUSTER: u64 = 0;
 
 /// Number of members that are remembered. Each replaced member adds one, because member ids are not
@@ -103,15 +104,12 @@ impl Directories {
     /// Saves the origin of the cluster.
     ///
     /// # Errors
-    /// See [`CompareError`]. A mismatch means that this member has met peers of another cluster.
+    /// A mismatch means that this member has met peers of another cluster.
     pub(crate) async fn set_origin(self: &Arc<Self>, origin: u64) -> Result<(), CompareError> {
         self.save_new([(CLUSTER, origin)].into()).await
     }
 
     /// Compares the known ids with those that `member` sent, and saves the id of its directory.
-    ///
-    /// # Errors
-    /// See [`CompareError`].
     pub(crate) async fn compare(self: &Arc<Self>, member: u64, announced: &[wire::Directory]) -> Result<(), CompareError> {
         let of_both = announced.iter().filter(|directory| [member, self.own, CLUSTER].contains(&directory.member));
         let theirs: DirectoryIds = of_both.map(|directory| (directory.member, directory.id)).collect();

@@ -25,15 +25,15 @@ pub trait Inbound: Send + Sync + 'static {
     /// reporting member is a voter.
     fn removal_reported(&self, by: u64, by_voter: bool);
     /// Called when a connection to `member` was made and the data directory ids were compared.
-    /// After a disagreement, no messages are exchanged.
+    /// After a mismatch, no messages are exchanged.
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>);
-    /// Called when a message to this member could not be delivered.
+    /// Called when a message to `member` could not be delivered.
     fn unreachable(&self, member: u64);
-    /// Called when sending a snapshot to this member has ended.
+    /// Called when sending a snapshot to `member` has ended.
     fn snapshot_sent(&self, member: u64, ok: bool);
-    /// Called when a snapshot transfer to or from this member begins or ends.
+    /// Called when a snapshot transfer to or from `member` begins or ends.
     fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent);
-    /// Called for each event on the links to this member.
+    /// Reports an event on the links to `member`.
     fn link_event(&self, member: u64, event: LinkEvent);
     /// Creates a file for a snapshot that is about to be received. May block.
     ///
@@ -42,13 +42,15 @@ pub trait Inbound: Send + Sync + 'static {
     /// Renews leases if this member is the leader. Returns the TTL of each lease in seconds, or 0
     /// if the lease does not exist.
     fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
-    /// Returns what is described at [`wire::LeaseTimeToLiveReply`].
+    /// Returns the remaining and the granted TTL of a lease in seconds, and with `keys` its keys.
+    /// The remaining TTL is -1 if the lease does not exist.
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
     /// Promotes a learner to a voter, if this member is the leader.
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
-    /// Returns a hash, after everything that was acknowledged has been applied.
+    /// Returns a hash of this member's data, after it has applied all acknowledged writes.
     fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply>;
-    /// Takes a step for a damaged member. Returns whether an operator has requested its repair.
+    /// Performs one step of the repair of `member`. Returns whether an operator has requested the
+    /// repair.
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;

@@ -8,8 +8,7 @@ use tonic::transport::Endpoint;
 use super::dial::causes;
 use crate::security::tls::{ClientTls, connect::Connector};
 
-/// Largest response that is accepted. This is far more than a cluster with a sensible number of
-/// members needs.
+/// Largest response that is accepted. A member takes a few hundred bytes in it.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Why there is no response.
@@ -22,13 +21,10 @@ pub(crate) enum AskError {
     Failed(String),
 }
 
-/// Asks the server at `url` for its cluster, and whether `member` was removed from it. 0 stands for
-/// no member.
+/// Asks the server at `url` for its cluster, and whether `member` was removed from it. Pass 0 to
+/// ask only for the cluster.
 ///
 /// The call takes at most `limit`, not counting the name lookup.
-///
-/// # Errors
-/// See [`AskError`].
 pub(crate) async fn ask_cluster(
     url: &str,
     member: u64,

@@ -64,9 +64,6 @@ pub(crate) struct Mismatch {
 }
 
 /// Checks that a call is for this member of this cluster, and returns the id of the caller.
-///
-/// # Errors
-/// A [`Mismatch`] whose reason contains both ids in hexadecimal.
 pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let read = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u64>().ok();
     let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));

@@ -15,11 +15,11 @@ use crate::security::tls::accept::HANDSHAKE_TIMEOUT;
 pub(crate) struct AcceptLimits {
     /// Connections that have not completed TLS handshake and HTTP/2 preface yet.
     pub half_open_max: usize,
-    /// Timeout of each step until then: the TLS handshake, the check of the names in the
-    /// certificate, and the HTTP/2 preface.
+    /// Timeout of each step of a half-open connection: the TLS handshake, the check of the names in
+    /// the certificate, and the HTTP/2 preface.
     pub half_open_timeout: Duration,
-    /// Established connections from members. Each member has a few, and some more while it starts
-    /// or stops.
+    /// Established connections from members. Each peer needs two, and a third for a snapshot.
+    /// Further connections are closed.
     pub connections_max: usize,
 }
 
@@ -100,7 +100,8 @@ pub(crate) const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(5);
 pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long nothing may arrive after a ping, on connections with appends and snapshots.
 pub(crate) const KEEP_ALIVE_TIMEOUT_BULK: Duration = Duration::from_secs(6);
-/// Timeout of a call to the leader. Same as etcd's request timeout.
+/// Timeout of a call to the leader. It equals the default request timeout. Source: etcd 3.7,
+/// `server/config/config.go`.
 pub(crate) const FORWARD_TIMEOUT: Duration = Duration::from_secs(7);
 /// How long another member may take to hash its data, for which it reads all of it.
 pub(crate) const HASH_TIMEOUT: Duration = Duration::from_secs(300);
@@ -108,11 +109,12 @@ pub(crate) const HASH_TIMEOUT: Duration = Duration::from_secs(300);
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause after an accept that failed because file descriptors or memory ran out.
 pub(crate) const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Callers that are not known as members but get links nevertheless.
+/// Number of callers that get links although they are not in the member list yet. Further ones get
+/// none.
 pub(crate) const UNKNOWN_CALLERS_MAX: usize = 16;
-/// Members with new URLs that one member may report.
+/// Number of moved members that are kept from one member's report. The rest is ignored.
 pub(crate) const MOVED_MEMBERS_MAX: usize = 64;
-/// URLs of a member that are tried because others report them.
+/// Number of URLs of a member that are tried only because other members report them.
 pub(crate) const REPORTED_URLS_MAX: usize = 4;
 /// At most one warning of the same kind about the same peer is logged in this time.
 pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);

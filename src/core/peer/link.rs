@@ -37,7 +37,7 @@ use super::{
 };
 use crate::clock;
 
-/// How often the time to a peer and back is measured.
+/// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Another member and the state of the links to it.
@@ -237,12 +237,12 @@ async fn receive_responses(
                 }
             }
             Ok(None) => return ("closed by the peer".to_owned(), None),
-            Err(status) => return (causes(&status), Removal::said_by(&status)),
+            Err(status) => return (causes(&status), Removal::from_status(&status)),
         }
     }
 }
 
-/// Measures the time to a peer and back, with a call that needs neither its disk nor consensus.
+/// Measures the round-trip time to a peer, with a call that needs neither its disk nor consensus.
 async fn measure_round_trips(mut client: Client, peer: u64, inbound: &dyn Inbound) -> Infallible {
     loop {
         let sent = clock::now();
@@ -276,7 +276,7 @@ fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
 }
 
 fn on_failed(peer: &Peer, stream: Route, error: &DialError) {
-    if error.is_refusal() && peer.warnings.is_due("refused") {
+    if error.is_permanent() && peer.warnings.is_due("refused") {
         warn!(peer = %format_args!("{:x}", peer.id), %error, "a peer refused the connection or has an unexpected identity");
     } else if matches!(error, DialError::Tls { .. }) && peer.warnings.is_due("tls") {
         warn!(peer = %format_args!("{:x}", peer.id), %error, "TLS handshake with a peer failed");

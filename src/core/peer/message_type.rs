@@ -1,6 +1,6 @@
 //! The numbers of the Raft message types, and the route of each type.
 //!
-//! The numbers are those of the Raft library's enum. `core::raft` converts by number.
+//! The numbers are those of the Raft library's enum. `quorate_raft` converts by number.
 
 use quorate_proto::peer as wire;
 
@@ -65,7 +65,7 @@ pub fn route(message_type: i32) -> Route {
 /// an error.
 ///
 /// # Errors
-/// What is wrong with the message.
+/// If the message is for another member, or belongs on another stream.
 pub fn check(message: &wire::Message, member: u64, stream: Route) -> Result<(), String> {
     if message.to != member {
         return Err(format!("a message for member {:x} came to {member:x}", message.to));

@@ -1,10 +1,11 @@
-//! Links between members: Raft messages, snapshots and calls to the leader, over gRPC.
+//! The transport: links between members for Raft messages, snapshots and calls to the leader, over
+//! gRPC.
 //!
-//! This folder transports messages. It does not interpret Raft, store data or serve clients.
+//! This folder only carries messages. It does not interpret Raft, store data or serve clients.
 //!
 //! ```text
-//!  node thread ── Outbox::send ──► queue ──► link ═══ replicate stream ═══► listener ──► Inbound
-//!                             └──► queue ──► link ═══ control stream ═════► listener ──► Inbound
+//!  raft thread ── Outbox::send ──► queue ──► link ═══ replicate stream ═══► service ──► Inbound
+//!                             └──► queue ──► link ═══ control stream ═════► service ──► Inbound
 //!                             └──► snapshot thread ══ snapshot stream ════► receive slot ──► SnapshotSink
 //! ```
 //!
@@ -42,13 +43,13 @@ mod introduction;
 mod keep_alive;
 mod limits;
 mod link;
-mod listener;
 pub mod message_type;
 mod moved_members;
 mod outbox;
 mod queue;
 mod repair;
 mod repeated_warnings;
+mod service;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -62,9 +63,9 @@ pub(crate) use inbound::{LinkEvent, SnapshotTransferEvent};
 pub(crate) use information::{AskError, ask_cluster};
 pub(crate) use introduction::Ids;
 pub(crate) use limits::AcceptLimits;
-pub(crate) use listener::serve;
 pub(crate) use outbox::Outbox;
 pub(crate) use repair::RepairClient;
+pub(crate) use service::serve;
 pub use snapshot::{receiver::SnapshotReceiver, sender::SnapshotSender};
 pub(crate) use snapshot::{
     rows::{Block, PackedRows},

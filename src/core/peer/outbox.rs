@@ -1,6 +1,6 @@
 //! Sends messages to other members: sorts them by peer and route, and queues them for the links.
 //!
-//! The node thread calls [`Outbox::send`] once per iteration. It never waits: each message takes a
+//! The raft thread calls [`Outbox::send`] once per iteration. It never waits: each message takes a
 //! short lock, and each stream is woken at most once. All network work runs on a separate runtime,
 //! so that client load does not delay heartbeats.
 
@@ -50,8 +50,8 @@ pub(crate) struct Outbox {
 #[derive(Default)]
 struct Known {
     members: BTreeMap<u64, Vec<String>>,
-    /// URLs that callers advertise and the cluster does not know. Some callers are members that
-    /// have moved. Others are no known members, but this member may be behind, and they need its
+    /// URLs that callers advertise and that are not in the member list. Such a caller has either
+    /// moved, or was added by an entry that this member has not applied yet. In both cases it needs
     /// responses.
     callers: BTreeMap<u64, Vec<String>>,
 }
@@ -101,7 +101,6 @@ impl Outbox {
         Self { dialer, inbound, source, runtime, own_urls, peers: ArcSwap::default(), known: Mutex::default() }
     }
 
-    /// Sets the TLS configuration for URLs that need it.
     pub(crate) fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
         self.dialer.tls = tls;
         self
@@ -113,7 +112,6 @@ impl Outbox {
         self
     }
 
-    /// Sets the known ids of the members' data directories.
     pub(crate) fn with_directories(mut self, directories: Directories) -> Self {
         self.dialer.directories = Arc::new(directories);
         self
@@ -135,8 +133,8 @@ impl Outbox {
         }
         let is_new = !urls.is_empty() && known.callers.get(&member) != Some(&urls);
         let is_member = known.members.contains_key(&member);
-        let strangers = known.callers.keys().filter(|id| !known.members.contains_key(id)).count();
-        let fits = is_member || known.callers.contains_key(&member) || strangers < UNKNOWN_CALLERS_MAX;
+        let unknown = known.callers.keys().filter(|id| !known.members.contains_key(id)).count();
+        let fits = is_member || known.callers.contains_key(&member) || unknown < UNKNOWN_CALLERS_MAX;
         if is_new && fits && member != self.dialer.ids.member_id {
             let peer = format!("{member:x}");
             if is_member {
@@ -186,7 +184,6 @@ impl Outbox {
         }
     }
 
-    /// Returns the peer with this id.
     pub(super) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
         self.peers.load().get(&member).map(|links| Arc::clone(&links.peer))
     }

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::security::tls::{ClientTls, connect::Connector};
 
-/// The connection of a damaged member to another member. Errors are texts.
+/// The connection of a damaged member to a healthy one.
 pub(crate) struct RepairClient {
     client: Client,
     directories: Vec<wire::Directory>,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Instant};
 
 use quorate_proto::peer as wire;
 
-/// Sends messages to other members. Implemented by [`Outbox`]. No method blocks.
+/// Sends messages to other members. Implemented by `Outbox`. No method blocks.
 pub trait Transport: Send + Sync + 'static {
     /// Sends each message to the member in its `to` field. If a queue is full, the message is
     /// dropped and the member is reported as unreachable.
@@ -18,7 +18,6 @@ pub trait Transport: Send + Sync + 'static {
     fn version_of(&self, member: u64) -> Option<String>;
 }
 
-/// A shared handle of a transport.
 pub(crate) type SharedTransport = Arc<dyn Transport>;
 
 /// A transport without peers, for tests.

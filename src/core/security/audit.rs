@@ -8,7 +8,7 @@
 //!   next line starts on a new line.
 //! - A stopping server writes all queued lines first.
 //!
-//! [`change`] describes the change in a line, [`file`] writes the lines.
+//! [`change`] describes the change in a line, [`mod@file`] writes the lines.
 
 mod change;
 mod file;
@@ -23,16 +23,16 @@ use self::file::{AuditFile, Lines};
 use crate::clock;
 use quorate_state::auth::Author;
 
-/// Lines in the queue.
+/// Lines that may wait in the queue. When it is full, requests wait.
 const LINES_MAX: usize = 4096;
-/// Size of the queued lines, in KiB.
+/// Total size of the lines that may wait, in KiB.
 const KIB_MAX: usize = 16 * 1024;
 
 /// The user who makes a request, and the client's address.
 #[derive(Clone, Debug, Default)]
 pub struct Caller {
     pub author: Author,
-    /// Known only if the audit log is on.
+    /// The client's address. It is recorded only if the audit log is on.
     pub address: Option<Arc<str>>,
 }
 
@@ -97,7 +97,7 @@ impl AuditLog {
     /// appended to.
     ///
     /// # Errors
-    /// If the file cannot be opened.
+    /// If the file cannot be opened, or the thread cannot be started.
     pub fn open(target: &AuditTarget) -> Result<Self, AuditError> {
         let (queue, mut queued) = mpsc::channel(LINES_MAX);
         let mut out = match target {
@@ -145,7 +145,7 @@ impl AuditLog {
         let mut text = serde_json::to_vec(&line).expect("strings and numbers have a JSON form");
         text.push(b'\n');
         // A line larger than the whole queue takes all of its capacity.
-        let kib = u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("this is not more than the room");
+        let kib = u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("it is at most KIB_MAX");
         let Ok(capacity) = Arc::clone(&self.capacity).acquire_many_owned(kib).await else { return };
         if self.queue.send(Queued::Line { text, _permit: capacity }).await.is_err() {
             tracing::error!("the audit log has ended");

@@ -25,6 +25,7 @@ const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 pub(crate) struct FileChanges {
     paths: Vec<PathBuf>,
     stamp: Stamp,
+    /// Whether an equal stamp proves that the files are unchanged; see [`Stamp::is_settled`].
     settled: bool,
     /// When a change was first seen in files that may still be written.
     changing_since: Option<Instant>,
@@ -95,8 +96,9 @@ impl Stamp {
         })
     }
 
-    /// Returns whether all files are unchanged since 2 s before `unix_secs`. A younger change may
-    /// be missed, because two changes in one tick of the file system's clock have the same time.
+    /// Returns whether all files are unchanged since 2 s before `unix_secs`. Two changes within one
+    /// tick of the file system's clock get the same time, so files with a recent time must be read
+    /// again.
     fn is_settled(&self, unix_secs: i64) -> bool {
         self.0.iter().flatten().all(|file| file.changed.0.max(file.modified.0) + 2 <= unix_secs)
     }

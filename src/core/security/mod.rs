@@ -7,7 +7,8 @@
 //! | [`audit`] | a log line for each change: who, from where, with which result |
 //! | [`file_changes`] | detects when certificate and key files have changed |
 //!
-//! Authorization is not here. Users, roles and permissions are replicated state: see `state::auth`.
+//! Authorization is not here. Users, roles and permissions are replicated state: see
+//! [`quorate_state::auth`].
 
 pub(crate) mod audit;
 pub(crate) mod file_changes;

@@ -8,9 +8,6 @@ use quorate_storage::data_dir::DataDir;
 
 /// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
 /// version, gets one now.
-///
-/// # Errors
-/// If the file cannot be read or written.
 pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64) -> Result<Directories, ServeError> {
     let known = match dir.directories()? {
         Some(known) => known,
@@ -25,7 +22,7 @@ pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64) -> Result<Directori
     Ok(Directories::new(own, known, Box::new(save)))
 }
 
-#[expect(clippy::disallowed_methods, reason = "chance enters here: no two data directories may have the same id")]
+#[expect(clippy::disallowed_methods, reason = "no two data directories may have the same id")]
 fn random() -> u64 {
     rand::random()
 }

@@ -76,14 +76,14 @@ pub enum JoinError {
         "--initial-cluster-state=existing, but --initial-cluster names no other member than this one, {name}; list all members of \
          the cluster to join"
     )]
-    NobodyToAsk { name: String },
+    NoOtherMember { name: String },
     #[error(
         "--initial-cluster-state=existing with --discovery-endpoints: a discovery service only knows how a cluster began; list its \
          members in --initial-cluster"
     )]
     ServiceOfExisting,
     #[error("no member of the cluster to join can be reached: {}", .tried.join("; "))]
-    NobodyAnswers { tried: Vec<String> },
+    Unreachable { tried: Vec<String> },
     #[error(
         "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; add it first: quorate member add \
          {name} --peer-urls={}",

@@ -9,7 +9,8 @@ use crate::limits;
 /// Interval at which free memory is returned. The allocator keeps memory that was freed less than a
 /// second ago.
 const RETURN_INTERVAL: Duration = Duration::from_secs(1);
-/// Large enough to get its own allocator page.
+/// Size of the allocation in [`return_free_memory`]. It is large enough to get its own page from
+/// the allocator.
 const PAGE_BYTES: usize = 1 << 20;
 
 /// Memory limits of the control group of a container or service: cgroup v2, then v1.

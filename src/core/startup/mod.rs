@@ -54,7 +54,7 @@ use crate::{
 };
 use quorate_storage::data_dir::notes;
 
-/// How a member calls the program that runs it.
+/// Callbacks into the program that runs the member.
 pub struct Hooks {
     /// Called once, when the member serves clients.
     pub ready: fn(),
@@ -78,13 +78,15 @@ const RUNTIME_SHUTDOWN: Duration = Duration::from_millis(200);
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 
 /// Runs a server until `stop` is triggered. Returns `Ok` if it stopped as told, or was removed from
-/// its cluster.
+/// its cluster while it ran.
 ///
 /// # Errors
-/// See [`ServeError`]. All acknowledged writes are on disk.
+/// If the member cannot start, or stops because of a fault. All acknowledged writes are on disk
+/// even then.
 pub fn run(mut config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
-    // The restart for a repair has the flags of the first start. It must not remove the other members.
+    // A damaged member restarts with the flags of its first start. It must not remove the other
+    // members then, because it needs them for the repair.
     config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let clients = runtime("client", cores.max(CLIENT_WORKERS_MIN))?;
@@ -106,9 +108,9 @@ fn runtime(name: &str, workers: usize) -> Result<Runtime, ServeError> {
 
 fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, peers: &Runtime) -> Result<(), ServeError> {
     let traces = config.tracing.as_ref().map(Traces::start).transpose()?.map(Arc::new);
-    // Joining comes before the ports are bound. Members of a new cluster that start at the same
-    // time ask each other. With unbound ports they are refused at once; with bound ports each would
-    // wait for the answer of another that also waits.
+    // Joining comes before the ports are bound. Members of a new cluster that start together query
+    // each other. An unbound port fails such a query at once. A port that is bound but not served
+    // yet would let both members wait for each other.
     let member_tls = MemberTls::new(config)?;
     let new_member = if config.has_data() {
         let Some(()) = unless_stopped(stop, clients, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };

@@ -28,7 +28,8 @@ impl NewMember {
             ..Member::default()
         };
         config.check_bootstrap().or_else(|error| match error {
-            // Different URLs may lead to the same host. The validation of the flags has checked that.
+            // Different URLs may lead to the same host. `cmd/serve` has already checked that they
+            // do.
             BootstrapError::OtherUrls { .. } => Ok(()),
             other => Err(other),
         })?;

@@ -2,8 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the soft limit to the hard limit, as Go programs do at start. Client connections use what
-/// our files leave.
+/// Raises the soft limit to the hard limit, as Go programs do at start. This limit also bounds the
+/// number of client connections.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current == maximum {

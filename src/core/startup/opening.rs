@@ -49,9 +49,6 @@ pub fn open_member(config: &ServerConfig, log_files: FileSizes) -> Result<Opened
 
 /// Opens the data directory of `config`, or creates a new one for the member that `new_member`
 /// returns.
-///
-/// # Errors
-/// See [`open_member`], and the errors of `new_member`.
 pub(crate) fn open_or_create(
     config: &ServerConfig,
     log_files: FileSizes,
@@ -76,7 +73,7 @@ pub(crate) fn open_or_create(
         }
         None => create(config, &dir, log.as_ref(), applier.applied().index, new_member)?,
     };
-    // The log of a member that joins is still empty.
+    // A member that joins has an empty log, so there are no members to remove.
     if config.force_new_cluster && log.state()?.last.index > 0 {
         force_new_cluster(Arc::clone(&backend.state().durable), log.as_ref(), identity.member_id)?;
     }
@@ -120,7 +117,8 @@ fn create(
     }
     dir.set_identity(identity.cluster_id, identity.member_id, &config.name)?;
     if members.is_empty() && term > 0 {
-        // Without a term, this member would have to accept any term from others.
+        // A term near its own is always plausible to a member, even if its clock is set back. See
+        // `raft/message_checks.rs`.
         log.write(&[LogWrite { hard_state: Some(HardState { term, ..HardState::default() }), ..LogWrite::default() }])?;
     }
     Ok((identity, peers))

@@ -57,7 +57,7 @@ pub(crate) struct BoundPorts {
     peers: Vec<Listener>,
 }
 
-/// Metrics, traces and the log of a member.
+/// The metrics and traces of a member, and the function that changes its log level.
 pub(crate) struct Monitoring {
     pub metrics: Arc<Metrics>,
     pub traces: Option<Arc<Traces>>,

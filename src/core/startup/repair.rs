@@ -32,7 +32,7 @@ use quorate_storage::{
     wal::EngineLog,
 };
 
-/// Pause between two questions whether the repair may begin.
+/// Pause before the damaged member asks again whether the repair may begin.
 const ASK_INTERVAL: Duration = Duration::from_millis(500);
 /// A damaged member exits if all its attempts have failed for this time.
 const FAILING_MAX: Duration = Duration::from_secs(15);
@@ -53,7 +53,8 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     }
 }
 
-/// Returns when the directory is not marked as damaged, or is repaired.
+/// Repairs a directory that is marked as damaged, which may wait for an operator. Returns at once
+/// if there is no mark.
 pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) -> Result<(), ServeError> {
     let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);

@@ -47,7 +47,8 @@ use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes};
 const LOG_WINDOW_BYTES: usize = 32 * 1024 * 1024;
 /// The log is truncated in steps of at least this number of entries.
 const CUT_ENTRIES_MIN: u64 = 256;
-/// Added to two election timeouts, this is the request timeout. Source: etcd.
+/// The request timeout is this plus two election timeouts. Source: etcd 3.7,
+/// `server/config/config.go`.
 const REQUEST_TIMEOUT_BASE: Duration = Duration::from_secs(5);
 
 /// Stores the first fault of any thread, and stops the server.
@@ -71,7 +72,8 @@ impl Faults {
     }
 }
 
-/// The outgoing connections, which can be created only after the node.
+/// A transport whose outbox is set later. The outbox needs parts of the assembled member, and the
+/// assembly needs a transport.
 #[derive(Default)]
 struct LateOutbox(OnceLock<Arc<Outbox>>);
 
@@ -129,13 +131,15 @@ impl RunningMember {
         peers: &Handle,
         member_tls: &MemberTls,
     ) -> Result<Self, ServeError> {
-        // `None` means that the directory was in use. If it has no identity now, it was lost since.
+        // Without `new_member`, the directory had data a moment ago. If it must be created now, it
+        // was emptied since.
         let new_member =
             || new_member.ok_or_else(|| ServeError::IdentityGone { data_dir: config.data_dir.display().to_string() });
         let OpenedMember { dir, backend, state, applier, log, identity, seeds } =
             open_or_create(config, log_files(config), new_member)?;
         let log: Arc<dyn LogStore> = Arc::new(MeasuredLog::new(log, Arc::clone(metrics)));
-        // The other members may still need this one; see `RemovalConfirmations`.
+        // A removed member still starts, because the others may need its vote to commit the
+        // removal. See `server/members/removal.rs`.
         let was_removed = state
             .members
             .read()
@@ -239,10 +243,7 @@ impl RunningMember {
     }
 
     /// Waits for the threads, after [`Self::end_requests`]. The flush thread writes the applied
-    /// state to disk.
-    ///
-    /// # Errors
-    /// The fault that stopped the member, if there was one.
+    /// state to disk. Returns the fault that stopped the member, if there was one.
     pub(crate) fn end(self) -> Result<(), ServeError> {
         let Self { flush, faults, raft, apply, flusher, has_left, was_removed, .. } = self;
         for (name, thread) in [("raft", raft), ("apply", apply)] {
@@ -328,7 +329,8 @@ fn unread_bytes_max(config: &ServerConfig) -> usize {
 
 fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLimits {
     let election_ticks = (config.election_timeout.as_millis() / config.heartbeat_interval.as_millis().max(1)) as u64;
-    // Source: etcd. 1.5 election timeouts in whole heartbeats, rounded up to seconds.
+    // The shortest TTL is 1.5 election timeouts in whole heartbeats, rounded up to seconds. Source:
+    // etcd 3.7, `server/etcdserver/server.go`.
     let lease_millis = (3 * election_ticks / 2) * config.heartbeat_interval.as_millis() as u64;
     RequestLimits {
         request_bytes_max: config.max_request_bytes,

@@ -29,9 +29,6 @@ pub(crate) struct MemberTls {
 
 impl MemberTls {
     /// Reads the files and starts the thread that reloads them.
-    ///
-    /// # Errors
-    /// If a file cannot be read or used.
     pub(crate) fn new(config: &ServerConfig) -> Result<Self, ServeError> {
         let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
         let clients =
@@ -86,8 +83,8 @@ impl MemberTls {
     }
 }
 
-/// Logs a warning if the certificate is not valid for a URL of this member. Only the other members
-/// would notice.
+/// Logs a warning if the certificate is not valid for a URL of this member. Without it, only the
+/// logs of the other members would show the problem.
 fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
     let chain = Contents::read(&[(path.to_owned(), CERTIFICATE)])?.certificates(path, CERTIFICATE)?;
     let certificate = PeerCertificate::read(&chain[0]).unwrap_or_default();
@@ -103,9 +100,6 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
 }
 
 /// Returns the TLS configuration for connections to other members, if a known URL uses TLS.
-///
-/// # Errors
-/// If a file cannot be read or used.
 pub(crate) fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>, TlsError> {
     let others = config.initial_cluster.iter().flat_map(|member| &member.peer_urls);
     let mut urls = others.chain(&config.initial_advertise_peer_urls);

@@ -1,4 +1,5 @@
-//! Checks a member's data before it serves clients, and starts the jobs that look after it afterwards.
+//! Checks a member's data before it serves clients, and starts the periodic checks of data and
+//! space.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -14,13 +15,15 @@ use crate::{
 };
 use quorate_storage::{backend::Backend, data_dir::notes::LastRun};
 
-/// How often the member checks whether it was excluded, and whether its peers have changed.
+/// How often the member checks whether a CORRUPT alarm names it, and whether its peers have
+/// changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Refuses a quota that was lowered below the stored data. A member that has filled its quota may start.
+/// Refuses a space quota that was lowered below the size of the stored data. A member that has only
+/// filled its unchanged quota may start.
 pub(crate) fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
     let in_use = backend.state().durable.sizes()?.in_use;
-    // Without a sign, "no limit" is above all quotas.
+    // A negative quota means no limit. As an unsigned number it is above all other quotas.
     let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
     if quota.cast_unsigned() < before.min(in_use) { Err(ServeError::QuotaBelowData { quota, in_use }) } else { Ok(()) }
 }
@@ -52,7 +55,8 @@ pub(crate) async fn start(
         comparison.at_start().await.map_or(Ok(()), Err)?;
     }
     if let Some(interval) = config.hash_check_interval {
-        // Twice, so that a difference is found within the interval.
+        // The comparison runs twice per interval, so that a difference is found within one
+        // interval.
         tokio::spawn(comparison.clone().run_incremental(interval / 2));
     }
     if !config.corrupt_check_interval.is_zero() {
@@ -66,7 +70,7 @@ pub(crate) async fn start(
     Ok(())
 }
 
-/// Saves the peers when they change, and stops the member when it is excluded.
+/// Saves the peers when they change, and stops the member when a CORRUPT alarm names it.
 async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: LastRun) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;

@@ -7,7 +7,7 @@ use quorate_raft::LogFault;
 use quorate_state::etcd::EtcdFileError;
 use quorate_storage::{backend::BackendError, bbolt::BboltError, data_dir::DataDirError, etcd_log::EtcdLogError};
 
-/// Why a snapshot or a directory cannot be read or written.
+/// Why a backup or a directory cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     #[error("{path}: {source}")]
@@ -32,7 +32,7 @@ pub enum BackupError {
     #[error("the snapshot has no SHA-256 at its end: the server has not sent all of it")]
     Unfinished,
     #[error("the snapshot was damaged in transit: its SHA-256 is wrong; try again")]
-    DamagedOnWay,
+    DamagedInTransit,
     #[error(transparent)]
     EtcdLog(#[from] EtcdLogError),
     #[error(transparent)]
@@ -45,12 +45,12 @@ pub enum BackupError {
     Log(#[from] LogFault),
 }
 
-/// Names the file in the error of an operation on it.
+/// Returns a function that adds `path` to an I/O error.
 pub(super) fn io_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
     move |source| BackupError::Io { path: path.display().to_string(), source }
 }
 
-/// Names the file in an error about its contents.
+/// Returns a function that adds `path` to an error about the contents of a file.
 pub(super) fn at<E: Into<EtcdFileError>>(path: &Path) -> impl Fn(E) -> BackupError {
     move |error| match error.into() {
         EtcdFileError::File(BboltError::Io(source)) => io_at(path)(source),

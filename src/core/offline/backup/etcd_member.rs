@@ -1,7 +1,6 @@
-//! Reads etcd's data: a snapshot, or the data directory of a member that does not run, also after it
-//! was killed.
+//! Reads etcd's data: a backup, or the data directory of a member that was stopped or killed.
 //!
-//! The database of a member is up to 100 ms behind its write-ahead log. So the entries after it are
+//! etcd's database is up to 100 ms behind its write-ahead log. So the remaining log entries are
 //! applied to the imported state. They have the same encoding as ours.
 
 use std::{
@@ -31,15 +30,17 @@ use quorate_storage::{
     etcd_log::{EtcdEntry, read_etcd_log},
 };
 
-/// Requests that change nothing, by their field numbers: reads, logins and downgrades.
+/// Field numbers in etcd's `InternalRaftRequest` of the requests that change no imported data:
+/// reads, logins and downgrades.
 const WITHOUT_EFFECT: [u32; 8] = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1302];
-/// Fields of every request: its old id and its header.
+/// Field numbers that every request may have: its id in the old form, and its header.
 const HEADERS: [u32; 2] = [1, 100];
 
 /// Where etcd's data is.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// A snapshot, or the database file of a member if the digest is not checked.
+    /// A backup. With `skip_hash_check` it may also be the database file of a member, which has no
+    /// SHA-256.
     Snapshot { path: PathBuf, skip_hash_check: bool },
     /// The data directory of a member that does not run.
     Member(DataPaths),
@@ -62,7 +63,7 @@ pub(crate) struct EtcdMember {
 }
 
 impl EtcdMember {
-    /// Opens the data. Nothing is changed, and no etcd can use it until this is dropped.
+    /// Opens the data without changing it. etcd cannot use the data until the result is dropped.
     ///
     /// # Errors
     /// If a server uses it, or it is damaged.
@@ -88,15 +89,12 @@ impl EtcdMember {
             // The leader had sent a database, and the member was killed before it used it.
             (database, position) = open_database(&snap.join(format!("{:016x}.snap.db", log.snapshot)))?;
         }
-        // All entries count, as if this member became the leader. The commit index in the log lags
-        // behind acknowledged writes.
+        // All entries are applied, as if this member became the leader. The commit index in the log
+        // cannot be used, because it lags behind acknowledged writes.
         Ok(Self { entries: log.entries, database, position })
     }
 
     /// Applies the remaining entries to the imported state. Returns the revision.
-    ///
-    /// # Errors
-    /// If an entry cannot be applied.
     pub(crate) fn replay(self, state: Arc<Lmdb>) -> Result<i64, BackupError> {
         let FilePosition { index, term } = self.position;
         let applied = encode_applied(&AppliedState { index, term, ..AppliedState::default() });
@@ -122,11 +120,12 @@ fn to_log_entry(entry: EtcdEntry) -> Result<LogEntry, BackupError> {
     Ok(LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() })
 }
 
-/// Returns a request in the form that we apply, or nothing if it has no effect here. `None` if it
-/// is unknown.
+/// Converts the data of an entry for our state machine. Returns empty bytes for a request without
+/// effect here, and `None` for an unknown request.
 fn request(data: Bytes) -> Option<Bytes> {
     let fields = fields(&data)?;
-    // An older form, for attributes of members and the version of the cluster.
+    // etcd's v2 requests have these two fields. They only set attributes of members and the cluster
+    // version.
     let is_old = fields.contains(&2) && fields.contains(&3);
     if is_old || fields.iter().all(|field| HEADERS.contains(field) || WITHOUT_EFFECT.contains(field)) {
         return Some(Bytes::new());
@@ -134,7 +133,7 @@ fn request(data: Bytes) -> Option<Bytes> {
     let mut proposal = Proposal::decode(data.clone()).ok()?;
     match &mut proposal.command {
         Command::ClusterVersion(_) | Command::MemberAttributes(_) => return Some(Bytes::new()),
-        // etcd 3.4 logs passwords.
+        // Entries of etcd 3.4 have passwords in plain text, but our state machine expects hashes.
         Command::Auth(AuthCommand::UserAdd(user)) if !user.password.is_empty() => {
             user.hashed_password = hashed(&std::mem::take(&mut user.password))?;
         }
@@ -150,7 +149,7 @@ fn hashed(password: &str) -> Option<String> {
     Some(BASE64_STANDARD.encode(bcrypt::hash(password, bcrypt::DEFAULT_COST).ok()?))
 }
 
-/// Returns the field numbers of a message.
+/// Returns the field numbers in a protobuf message, or `None` if it is malformed.
 fn fields(mut data: &[u8]) -> Option<Vec<u32>> {
     let mut fields = Vec::new();
     while !data.is_empty() {

@@ -3,7 +3,7 @@
 //! ```text
 //! member/snap/db       the data, with the members of the new cluster
 //! member/snap/*.snap   a Raft snapshot with the same members
-//! member/wal/*.wal     an entry for each of them
+//! member/wal/*.wal     a log entry for each member
 //! ```
 //!
 //! Everything is written to `member.part`, which is renamed when it is complete. Until then `member`
@@ -32,7 +32,7 @@ use quorate_storage::{
     etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
 };
 
-/// The text of the file `member`.
+/// The text of the placeholder file `member`, which exists until the export is complete.
 const UNFINISHED: &str = "`quorate migrate export` has not finished. Run it again.\n";
 
 /// Where the data of an export comes from.
@@ -43,14 +43,15 @@ pub enum Export {
     Member(DataPaths),
 }
 
-/// Creates the data directory.
+/// Creates the data directory of etcd for the member `cluster.own`.
 ///
 /// # Errors
-/// See [`BackupError`]. etcd does not start on the directory of an interrupted export.
+/// If the source is damaged or in use, or `data_dir` is not empty or lacks space. etcd does not
+/// start on the directory of an interrupted export.
 pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), BackupError> {
     let part = begin(data_dir)?;
     if let Err(error) = fill(&part, from, cluster) {
-        // What is left is removed by the next attempt.
+        // If this fails too, the next attempt removes the folder.
         let _ = fs::remove_dir_all(&part);
         return Err(error);
     }
@@ -63,8 +64,8 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), BackupEr
     let database = part.join("snap/db");
     match from {
         Export::Snapshot(path) => {
-            let snapshot = open(path, true)?;
-            write_database(path, &database, cluster, |file| copy(&snapshot, file))?;
+            let backup = open(path, true)?;
+            write_database(path, &database, cluster, |file| copy(&backup, file))?;
         }
         Export::Member(paths) => {
             let scratch = tempfile::tempdir_in(part).map_err(io_at(part))?;

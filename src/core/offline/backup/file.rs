@@ -11,7 +11,7 @@ use super::error::{BackupError, at, io_at};
 use quorate_state::etcd::{FileHash, FileStatus, check_version, hash_kv_of_file, status_of_file};
 use quorate_storage::bbolt::{Database, digest};
 
-/// Returns the summary of a file. It is read completely.
+/// Reads a whole file and returns what `snapshot status` prints.
 ///
 /// # Errors
 /// If the file cannot be read or is damaged.
@@ -19,7 +19,7 @@ pub fn status(path: &Path) -> Result<FileStatus, BackupError> {
     status_of_file(&open_any(path)?).map_err(at(path))
 }
 
-/// Returns HashKV of a file, at a revision or at the last one (0).
+/// Returns the hash that the call `HashKV` would report at `revision`; 0 means the last revision.
 ///
 /// # Errors
 /// If the file cannot be read or is damaged, or has no such revision.
@@ -27,8 +27,8 @@ pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, BackupError> {
     hash_kv_of_file(&open_any(path)?, revision).map_err(at(path))
 }
 
-/// Opens a file. With `check_digest`, it must have a correct SHA-256. No etcd can use the file at
-/// the same time.
+/// Opens a file. With `check_digest`, it must have a correct SHA-256. A shared lock keeps etcd from
+/// using the file meanwhile.
 pub(super) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, BackupError> {
     let file = File::open(path).map_err(io_at(path))?;
     match flock(&file, FlockOperation::NonBlockingLockShared) {
@@ -44,7 +44,7 @@ pub(super) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Ba
     Ok(database)
 }
 
-/// Opens a snapshot and checks its SHA-256, or opens the database of a member, which has none.
+/// Opens a backup and checks its SHA-256, or opens the database of a member, which has none.
 fn open_any(path: &Path) -> Result<Database<File>, BackupError> {
     open(path, digest::has_digest(path.metadata().map_err(io_at(path))?.len()))
 }

@@ -1,12 +1,14 @@
-//! Snapshots and data directories in etcd's format.
+//! Backups and data directories in etcd's format.
 //!
-//! | file | does |
+//! A *backup* is the file that `snapshot save` writes: etcd's database, followed by its SHA-256.
+//!
+//! | module | purpose |
 //! |---|---|
-//! | [`save`] | writes a snapshot that arrives from a server |
-//! | [`contents`] | reads a snapshot for a live migration |
-//! | [`etcd_member`] | reads a snapshot, or the directory of an etcd member that does not run |
-//! | [`restore`] | creates a data directory of ours from either of them |
-//! | [`export`] | creates a data directory of etcd from a snapshot or a directory of ours |
+//! | [`save`] | writes a backup that arrives from a server |
+//! | [`contents`] | reads a backup for a live migration |
+//! | [`etcd_member`] | reads a backup, or the directory of an etcd member that does not run |
+//! | [`mod@restore`] | creates a data directory of ours from either of them |
+//! | [`mod@export`] | creates a data directory of etcd from a backup or a directory of ours |
 //! | [`storage_version`] | prepares a data directory of etcd for another version of etcd |
 
 mod contents;

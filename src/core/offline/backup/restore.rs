@@ -33,9 +33,9 @@ pub struct Restore {
     /// Absent, empty, or left by an interrupted attempt.
     pub to: DataPaths,
     pub cluster: NewCluster,
-    /// Added to the revision.
+    /// Added to the revision, so that clients never see it decrease.
     pub bump_revision: i64,
-    /// Whether all history is compacted.
+    /// Whether to compact all history. It must be set exactly if `bump_revision` is not 0.
     pub mark_compacted: bool,
 }
 
@@ -43,7 +43,8 @@ pub struct Restore {
 /// are imported, and the size of the database.
 ///
 /// # Errors
-/// See [`BackupError`]. No server starts on an incomplete directory.
+/// If the source is damaged or in use, or the target is not empty or lacks space. No server starts
+/// on an incomplete directory.
 pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i64, BackupError> {
     if (wanted.bump_revision != 0) != wanted.mark_compacted {
         return Err(BackupError::BumpAlone);

@@ -1,4 +1,4 @@
-//! Writes a snapshot that arrives in pieces to a file.
+//! Writes a backup that arrives in pieces to a file.
 //!
 //! The pieces go to a temporary file beside it. The file gets its name only when its digest is
 //! correct and it is on disk.
@@ -17,18 +17,19 @@ use quorate_storage::{
     writeback::Writeback,
 };
 
-/// A snapshot that is being saved. Dropping it removes the temporary file.
+/// A backup that is being saved. Dropping it removes the temporary file.
 pub struct IncomingBackup {
     path: PathBuf,
     temporary: PathBuf,
     file: DigestWriter<File>,
-    /// The last piece. The digest does not cover itself.
+    /// The newest piece. It is written only when the next one arrives, because it may be the
+    /// digest, which must not be hashed.
     last: Vec<u8>,
     writeback: Writeback,
 }
 
 impl IncomingBackup {
-    /// Creates the temporary file. `expected` is the size of the snapshot in bytes.
+    /// Creates the temporary file. `expected` is the size of the backup in bytes.
     ///
     /// # Errors
     /// If the file cannot be created, or there is not enough space.
@@ -55,13 +56,14 @@ impl IncomingBackup {
     /// Checks the digest, syncs the file and gives it its name.
     ///
     /// # Errors
-    /// If the snapshot is not complete, or the file cannot be written.
+    /// [`BackupError::Unfinished`] if the digest is missing, [`BackupError::DamagedInTransit`] if
+    /// it is wrong, or an I/O error.
     pub fn finish(mut self) -> Result<(), BackupError> {
         if self.last.len() != DIGEST_BYTES {
             return Err(BackupError::Unfinished);
         }
         if self.last != self.file.digest() {
-            return Err(BackupError::DamagedOnWay);
+            return Err(BackupError::DamagedInTransit);
         }
         let file = self.file.get_mut();
         file.write_all(&self.last).and_then(|()| file.sync_all()).map_err(io_at(&self.temporary))?;
@@ -71,7 +73,8 @@ impl IncomingBackup {
     }
 }
 
-/// Creates or empties a file, unless another command writes to it. Their bytes would be mixed.
+/// Creates or empties a file, unless another command writes to it. The lock keeps two commands from
+/// mixing their bytes.
 fn create_locked(path: &Path) -> io::Result<File> {
     let file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
     // Some file systems have no locks. A backup must work there too.
@@ -82,7 +85,7 @@ fn create_locked(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Whether an open file still has this name.
+/// Returns whether `path` still names the open file. Another command may have renamed it.
 fn has_name(file: &File, path: &Path) -> bool {
     matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
 }
@@ -90,7 +93,7 @@ fn has_name(file: &File, path: &Path) -> bool {
 impl Drop for IncomingBackup {
     fn drop(&mut self) {
         if has_name(self.file.get_mut(), &self.temporary) {
-            // If it stays, the next attempt uses it again.
+            // If the removal fails, the next attempt reuses the file.
             let _ = fs::remove_file(&self.temporary);
         }
     }
@@ -122,7 +125,7 @@ mod tests {
         };
         let sum = digest(&SHA256, b"first second");
         assert!(matches!(save(&[b"first ", b"second"]), Err(BackupError::Unfinished)));
-        assert!(matches!(save(&[b"first ", b"Second", sum.as_ref()]), Err(BackupError::DamagedOnWay)));
+        assert!(matches!(save(&[b"first ", b"Second", sum.as_ref()]), Err(BackupError::DamagedInTransit)));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
         save(&[b"first ", b"second", sum.as_ref()]).unwrap();
         assert_eq!(fs::read(&path).unwrap(), [b"first second", sum.as_ref()].concat());

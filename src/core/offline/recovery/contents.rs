@@ -10,8 +10,8 @@ use quorate_storage::{
     data_dir::StoredIdentity,
 };
 
-/// Limit for the entries that are applied in memory to learn their effect. Usually they are those
-/// of the last second.
+/// Bytes of log entries that are applied in memory to learn the final revision and members. Usually
+/// only the last second of the log is not applied yet.
 const REPLAY_BYTES_MAX: u64 = 256 << 20;
 
 /// Contents of a surviving data directory.
@@ -42,14 +42,11 @@ pub struct Facts {
 
 impl Facts {
     /// Examines a survivor, and checks that its log can be applied.
-    ///
-    /// # Errors
-    /// If the state or the log is damaged.
     pub fn of(survivor: &Survivor) -> Result<Self, RecoveryError> {
         let revision_on_disk = StoredRevisions::read(survivor.state.read()?.as_ref())?.current;
         let backend = Arc::new(Backend::open(Arc::clone(&survivor.state) as _)?);
         let mut replay = Replay::begin(backend)?;
-        let whole = replay.apply_in_memory(survivor.log.as_ref(), &survivor.log_state, REPLAY_BYTES_MAX)?;
+        let is_complete = replay.apply_in_memory(survivor.log.as_ref(), &survivor.log_state, REPLAY_BYTES_MAX)?;
         let state = &replay.state;
         Ok(Self {
             identity: survivor.identity().clone(),
@@ -60,7 +57,7 @@ impl Facts {
             last: survivor.log_state.last,
             applied_index: survivor.applied.index,
             revision_on_disk,
-            revision: whole.then(|| state.store.current_revision()),
+            revision: is_complete.then(|| state.store.current_revision()),
             tail_bytes: replay.bytes,
             state_bytes: survivor.state.sizes()?.in_use,
             leases: state.lessor.read().len(),

@@ -13,9 +13,10 @@ use std::{
 use super::{error::RecoveryError, survivor::DataPaths};
 use quorate_storage::data_dir::{DataDirError, is_unfinished};
 
-/// Reserve besides the copy of the state: lock files, the identity, and pages that LMDB rewrites.
+/// Space needed besides the copy of the state: for lock files, the identity, and pages that LMDB
+/// rewrites.
 const STATE_RESERVE_BYTES: u64 = 48 << 20;
-/// Reserve for the log: its first file.
+/// Space needed for the first file of the log.
 const LOG_BYTES: u64 = 16 << 20;
 /// Unit of `st_blocks`, independent of the file system's block size.
 const STAT_BLOCK_BYTES: u64 = 512;
@@ -39,9 +40,6 @@ pub(crate) fn needed(state: u64) -> u64 {
 }
 
 /// Checks that there is enough space at `to` for a state of this size in bytes.
-///
-/// # Errors
-/// [`RecoveryError::NoSpace`], or if a directory cannot be read.
 pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
     let root = &to.data_dir;
     let log = to.wal_dir.clone().unwrap_or_else(|| root.join("log"));
@@ -54,9 +52,6 @@ pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
 }
 
 /// Checks that there is enough space for a file of this size in bytes.
-///
-/// # Errors
-/// As [`check`].
 pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> {
     check_each_file_system(&[demand(path, 0, needed)?])
 }

@@ -20,8 +20,8 @@ use quorate_raft::{Configuration, HardState, LogStore, LogWrite, MembershipChang
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};
 
-/// Distance of the new term from the last known one. The lost members may have held elections
-/// since.
+/// How far the new term is above the last known one. The lost members may have held elections that
+/// this member does not know of.
 pub(super) const TERMS_AHEAD: u64 = 1000;
 
 /// Removes all members except `own` from the configuration at the end of the log. Returns the
@@ -31,7 +31,8 @@ pub(super) const TERMS_AHEAD: u64 = 1000;
 /// If the log cannot be read or applied, if `own` is not a member at its end, or if the write
 /// fails. Nothing is changed then.
 pub fn force_new_cluster(durable: Arc<dyn Durable>, log: &dyn LogStore, own: u64) -> Result<Vec<u64>, RecoveryError> {
-    // A separate copy in memory, because the member will apply these entries itself.
+    // The log is applied to a separate state in memory, because the member will apply these entries
+    // itself.
     let mut replay = Replay::begin(Arc::new(Backend::open(durable)?))?;
     let state = recover(log, replay.applier.applied())?;
     replay.apply_in_memory(log, &state, u64::MAX)?;

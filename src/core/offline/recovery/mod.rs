@@ -1,15 +1,16 @@
 //! Recovery of a cluster that has lost its quorum, from the remaining data directories.
 //!
-//! 1. [`plan`] examines the directories and chooses the one with the most data.
-//! 2. [`rebuild`] creates a new cluster from it, in a new directory.
+//! 1. [`plan()`] examines the directories and chooses the one with the most data.
+//! 2. [`rebuild()`] creates a new cluster from it, in a new directory.
 //!
-//! Neither changes the old directories; see `survivor`.
+//! Neither step changes the old directories, which are called *survivors*; see `survivor`.
 //!
 //! **All log entries are kept.** A survivor cannot know which entries were committed: the lost
 //! leader may have had a quorum for an entry without notifying the survivor. So its whole log
 //! counts, also the entries after the commit index. Some of them may never have been acknowledged;
 //! their clients got no response. For the same reason the best survivor is the one that the others
-//! would elect: the highest term of the last entry, then the highest index.
+//! would elect: the highest term of the last entry, then the highest index (Raft paper, section
+//! 5.4.1).
 //!
 //! **The new cluster has new ids**, so members of both clusters never communicate. Its revision can
 //! be moved above any that the old cluster may have reached, and its history can be compacted. A

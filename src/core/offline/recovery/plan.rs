@@ -11,7 +11,7 @@ use super::{
 };
 use quorate_state::membership;
 
-/// Result for one directory.
+/// What was found in one directory.
 pub struct Found {
     pub place: DataPaths,
     /// Its contents, or the problem.
@@ -43,7 +43,7 @@ pub struct Plan {
     pub found: Vec<Found>,
     /// Index of the directory with the most data; `None` if none is intact.
     pub best: Option<usize>,
-    /// According to the best directory.
+    /// The voters that the best directory knows.
     pub quorum: Option<Quorum>,
     /// Default token of a cluster that is recovered from the best directory.
     pub token: Option<String>,
@@ -58,9 +58,9 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
     refuse_duplicates(places)?;
     let examine = |place: &DataPaths| Survivor::open(place).and_then(|survivor| Facts::of(&survivor));
     let found: Vec<Found> = places.iter().map(|place| Found { place: place.clone(), facts: examine(place) }).collect();
-    let whole: Vec<(usize, &Facts)> =
+    let intact: Vec<(usize, &Facts)> =
         found.iter().enumerate().filter_map(|(at, found)| Some((at, found.facts.as_ref().ok()?))).collect();
-    if let [(first, one), others @ ..] = whole.as_slice()
+    if let [(first, one), others @ ..] = intact.as_slice()
         && let Some((second, other)) = others.iter().find(|(_, other)| other.identity.cluster_id != one.identity.cluster_id)
     {
         let path = |at: usize| found[at].place.data_dir.display().to_string();
@@ -71,10 +71,10 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
             second_cluster: other.identity.cluster_id,
         });
     }
-    // The first of several equal ones.
-    let best = whole.iter().rev().max_by_key(|(_, facts)| facts.rank()).copied();
+    // `max_by_key` returns the last of equal items, so the reverse order chooses the first.
+    let best = intact.iter().rev().max_by_key(|(_, facts)| facts.rank()).copied();
     let quorum = best.map(|(_, facts)| {
-        let here: BTreeSet<u64> = whole.iter().map(|(_, facts)| facts.identity.member_id).collect();
+        let here: BTreeSet<u64> = intact.iter().map(|(_, facts)| facts.identity.member_id).collect();
         let voters = facts.configuration.voters.clone();
         let surviving = voters.iter().copied().filter(|id| here.contains(id)).collect();
         Quorum { voters, surviving }

@@ -30,8 +30,7 @@ use quorate_storage::{
     data_dir::{DataDir, DataDirError, is_unfinished, unchanged::is_vacant},
 };
 
-/// Estimated size in the state of a log entry's records and index, as a multiple of its size in the
-/// log.
+/// Estimated growth of the state, in bytes for each byte of log that is applied.
 const STATE_PER_LOG: u64 = 3;
 
 /// Options for the new directory.
@@ -46,7 +45,7 @@ pub struct Rebuild {
     pub initial_cluster: Vec<InitialMember>,
     /// By default derived from the survivor; see [`token`].
     pub token: Option<String>,
-    /// Added to the revision.
+    /// Added to the revision, so that clients never see it decrease. Needs `mark_compacted`.
     pub bump_revision: i64,
     /// Whether all history is compacted.
     pub mark_compacted: bool,
@@ -87,7 +86,8 @@ pub fn token(facts: &Facts) -> String {
 /// Creates the new data directory, or with `dry_run` returns what it would contain.
 ///
 /// # Errors
-/// See [`RecoveryError`]. The survivor is unchanged. Another run completes an interrupted one.
+/// If the survivor is damaged, the options contradict each other or repeat old ids, or the target
+/// is not empty or lacks space. Another run completes an interrupted one.
 pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, RecoveryError> {
     rebuild_in_steps(wanted, dry_run, &mut |_| Ok(()))
 }
@@ -151,7 +151,7 @@ fn fill(
     let before = StoredRevisions::read(copy.read()?.as_ref())?.current;
     let revision = add_bump(before, wanted.bump_revision)?;
     cluster.take_over(copy.as_ref(), point, revision, wanted.mark_compacted)?;
-    // They belong to members of the old cluster.
+    // The alarms belong to members of the old cluster.
     clear(copy.as_ref(), Table::Alarm)?;
     done(Step::Rewritten)?;
     drop(copy);

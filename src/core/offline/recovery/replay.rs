@@ -25,10 +25,6 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
-    /// Starts with the state in `backend`.
-    ///
-    /// # Errors
-    /// If it cannot be read or is damaged.
     pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, RecoveryError> {
         let state = SharedState::load(Arc::clone(&backend))?;
         let applier = Applier::open(state.clone())?;
@@ -36,9 +32,6 @@ impl Replay {
     }
 
     /// Applies the log in memory, up to `bytes_max`. Returns whether it reached the end.
-    ///
-    /// # Errors
-    /// If the log or the state cannot be read, or an entry cannot be applied.
     pub(crate) fn apply_in_memory(&mut self, log: &dyn LogStore, to: &LogState, bytes_max: u64) -> Result<bool, RecoveryError> {
         while self.applier.applied().index < to.last.index {
             if self.bytes >= bytes_max {
@@ -50,9 +43,6 @@ impl Replay {
     }
 
     /// Applies the whole log and flushes the state to disk.
-    ///
-    /// # Errors
-    /// See [`Self::apply_in_memory`]; also if the disk cannot be written.
     pub(crate) fn apply_to_disk(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
         while self.applier.applied().index < to.last.index {
             self.apply_slice(log, to)?;
@@ -67,10 +57,6 @@ impl Replay {
         self.apply(log.entries(self.applier.applied().index + 1, to.last.index + 1, SLICE_BYTES)?)
     }
 
-    /// Applies the next entries.
-    ///
-    /// # Errors
-    /// If the state cannot be read, or an entry cannot be applied.
     pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), RecoveryError> {
         for entry in entries {
             self.bytes += entry.weight() as u64;
@@ -80,10 +66,6 @@ impl Replay {
         Ok(())
     }
 
-    /// Flushes the state to disk.
-    ///
-    /// # Errors
-    /// If the disk cannot be written.
     pub(crate) fn flush(&mut self) -> Result<(), RecoveryError> {
         let closed = self.applier.close_generation().expect("each generation is written before the next is closed");
         let flush = Flush::new(closed.state, closed.generation, None);

@@ -42,7 +42,7 @@ pub struct Survivor {
     pub log: Arc<EngineLog>,
     /// State of the log after the repairs of a normal start.
     pub log_state: LogState,
-    /// As it is on disk.
+    /// Term, vote and commit index as they are on disk, before those repairs.
     pub hard_state: HardState,
     /// Index, term and configuration of the state on disk.
     pub applied: AppliedState,
@@ -79,9 +79,6 @@ impl Survivor {
     }
 
     /// Copies the state to a new file, and applies the whole log to the copy.
-    ///
-    /// # Errors
-    /// If the state or the log is damaged, or the file cannot be written.
     pub(crate) fn copy_state(&self, to: &Path) -> Result<Arc<Lmdb>, RecoveryError> {
         self.state.copy_compacted(to)?;
         let copy = Arc::new(Lmdb::open(to)?);
@@ -97,7 +94,7 @@ impl Survivor {
     }
 }
 
-/// A log that ignores writes, for the repairs of a normal start.
+/// A log that ignores writes, so that the repairs of a normal start do not reach the disk.
 struct ReadOnlyLog(Arc<EngineLog>);
 
 impl LogStore for ReadOnlyLog {

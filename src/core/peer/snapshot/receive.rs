@@ -30,7 +30,7 @@ use crate::background;
 /// Responses to the sender.
 pub(crate) type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;
 
-/// Interval at which the last report is repeated as a sign of life. On a slow line, one chunk can
+/// Interval at which the last report is repeated as a keep-alive. On a slow line, one chunk can
 /// take long.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -128,8 +128,8 @@ impl ReceiveSlot {
         let Stage::Interrupted(receiving) = std::mem::take(&mut current.stage) else { return };
         drop(current);
         info!(rows = receiving.tally().rows(), "discarded a partial snapshot whose transfer was not resumed");
-        // Removing a large file takes long, so it happens on another thread. Without a thread, the
-        // runtime must wait for it.
+        // Removing a large file takes long, so it happens on another thread. If no thread can be
+        // started, the file is removed here.
         if let Err(error) = background::spawn_background("state-drop", move || drop(receiving)) {
             info!(%error, "cannot start a thread to remove a file");
         }
@@ -150,7 +150,7 @@ impl SlotGuard {
         self.slot.current.lock().stage = Stage::Interrupted(receiving);
         let (slot, number, keep_for) = (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
         // Holds no strong reference. So when the member stops, the snapshot is dropped with the
-        // listener.
+        // service.
         tokio::spawn(async move {
             tokio::time::sleep(keep_for).await;
             if let Some(slot) = Weak::upgrade(&slot) {

@@ -37,7 +37,7 @@ impl SnapshotReceiver {
         self.tally
     }
 
-    /// Size of the rows that were stored.
+    /// Size in bytes of the rows that were stored.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

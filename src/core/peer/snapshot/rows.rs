@@ -49,7 +49,6 @@ impl Block {
         self.bytes.len() >= self.capacity
     }
 
-    /// Number of rows.
     pub fn rows(&self) -> u64 {
         self.rows
     }
@@ -68,7 +67,7 @@ impl Block {
     }
 }
 
-/// CRC-32C of a chunk, as described at [`wire::Rows`].
+/// Returns the CRC-32C of a chunk: over the length of the table's name, the name, and the rows.
 pub(crate) fn checksum(rows: &wire::Rows) -> u32 {
     let length = u32::try_from(rows.table.len()).unwrap_or(u32::MAX);
     let table = crc32c::crc32c_append(crc32c::crc32c(&length.to_le_bytes()), rows.table.as_bytes());
@@ -109,7 +108,6 @@ impl PackedRows {
         Ok(Self { bytes: chunk.rows.clone(), count })
     }
 
-    /// Number of rows.
     pub fn count(&self) -> u64 {
         self.count
     }
@@ -130,7 +128,6 @@ impl PackedRows {
     }
 }
 
-/// Key and value.
 type Row<'a> = (&'a [u8], &'a [u8]);
 
 /// Splits off the first row.
@@ -158,12 +155,10 @@ impl Tally {
         self.crc = crc32c::crc32c_append(self.crc, &crc.to_le_bytes());
     }
 
-    /// Number of chunks.
     pub fn chunks(self) -> u64 {
         self.chunks
     }
 
-    /// Number of rows.
     pub fn rows(self) -> u64 {
         self.rows
     }

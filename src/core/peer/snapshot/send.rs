@@ -5,9 +5,9 @@
 //! own.
 //!
 //! If the connection breaks, the snapshot stays open, and the next attempt continues where the
-//! receiver stopped. The node gets exactly one report of the result. It is a failure if there was
-//! no progress for [`SNAPSHOT_RESUME_TIMEOUT`], or if either side refuses. Raft then asks for a
-//! newer snapshot.
+//! receiver stopped. The raft thread gets exactly one report of the result. It is a failure if
+//! there was no progress for [`SNAPSHOT_RESUME_TIMEOUT`], or if either side refuses. Raft then asks
+//! for a newer snapshot.
 
 use std::{
     sync::{
@@ -58,7 +58,7 @@ enum SendError {
     #[error("cannot start a thread to send the snapshot: {0}")]
     Thread(std::io::Error),
     #[error("the transfer was cancelled")]
-    GivenUp,
+    Cancelled,
 }
 
 impl SendError {
@@ -66,7 +66,7 @@ impl SendError {
     fn is_transient(&self) -> bool {
         match self {
             Self::Broken(_) => true,
-            Self::Dial(error) => !error.is_refusal(),
+            Self::Dial(error) => !error.is_permanent(),
             _ => false,
         }
     }
@@ -79,7 +79,7 @@ impl SendError {
     }
 }
 
-/// Reports once to the node how the transfer ended. Dropping it reports a failure.
+/// Reports once to the raft thread how the transfer ended. Dropping it reports a failure.
 pub(crate) struct Report {
     inbound: Arc<dyn Inbound>,
     member: u64,
@@ -120,7 +120,7 @@ pub(crate) async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, messa
         }
     });
     let result = match started {
-        Ok(()) => ended.await.unwrap_or(Err(SendError::GivenUp)),
+        Ok(()) => ended.await.unwrap_or(Err(SendError::Cancelled)),
         Err(error) => Err(SendError::Thread(error)),
     };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
@@ -151,7 +151,7 @@ fn on_runtime(
         tokio::select! {
             outcome = transfer(&peer, Arc::clone(&source), message) => outcome,
             reason = must_close(source.as_ref()) => Err(SendError::Source(reason)),
-            () = end.closed() => Err(SendError::GivenUp),
+            () = end.closed() => Err(SendError::Cancelled),
         }
     });
     // A name lookup may still be running and take long. Do not wait for it.
@@ -181,7 +181,8 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
         let error = match reading.attempt(&mut client, &header).await {
             Ok(index) => return Ok(index),
             Err(error) if error.is_transient() => error,
-            // The peer only sees that the stream ended.
+            // If reading failed, the peer only sees that the stream ended. So the reader's error is
+            // preferred.
             Err(error) => return Err(reading.failure().map_or(error, SendError::Source)),
         };
         info!(peer = %format_args!("{:x}", peer.id), %error, chunks = reading.confirmed, "a snapshot transfer was interrupted; retrying");
@@ -196,7 +197,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
             match dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await {
                 Ok(dialled) => break dialled.client,
-                Err(error) if error.is_refusal() => return Err(error.into()),
+                Err(error) if error.is_permanent() => return Err(error.into()),
                 Err(error) => debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot continue a snapshot yet"),
             }
         };
@@ -233,8 +234,7 @@ struct SharedProgress {
 
 impl ReaderThread {
     fn start(source: Arc<dyn SnapshotSource>, message: wire::Message, busy: Busy) -> Result<Self, SendError> {
-        // Capacity for one request. The next request comes after the channel of the previous one
-        // was closed.
+        // One slot is enough: the next request is sent only after the previous attempt has ended.
         let (requests, queued) = mpsc::channel(1);
         let (open, opened) = oneshot::channel();
         let (fail, failed) = oneshot::channel();
@@ -256,10 +256,10 @@ impl ReaderThread {
     }
 
     async fn header(&mut self) -> Result<wire::SnapshotHeader, SendError> {
-        let opened = self.opened.take().ok_or(SendError::GivenUp)?;
+        let opened = self.opened.take().ok_or(SendError::Cancelled)?;
         match tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, opened).await {
             Ok(Ok(header)) => Ok(header),
-            Ok(Err(_)) => Err(self.failure().map_or(SendError::GivenUp, SendError::Source)),
+            Ok(Err(_)) => Err(self.failure().map_or(SendError::Cancelled, SendError::Source)),
             Err(_) => Err(SendError::Stalled(SNAPSHOT_STALL_TIMEOUT)),
         }
     }
@@ -295,7 +295,7 @@ impl ReaderThread {
                     if let Some(chunks) = chunks.take()
                         && self.requests.send(ReadRequest { stored, chunks }).await.is_err()
                     {
-                        return Err(self.failure().map_or(SendError::GivenUp, SendError::Source));
+                        return Err(self.failure().map_or(SendError::Cancelled, SendError::Source));
                     }
                 }
             }
@@ -309,7 +309,7 @@ impl ReaderThread {
             let is_all_read = self.shared.is_all_read.load(Ordering::Relaxed);
             let limit = if is_all_read { SNAPSHOT_FINISH_TIMEOUT } else { SNAPSHOT_STALL_TIMEOUT };
             match tokio::time::timeout(limit.saturating_sub(since.elapsed()), answers.message()).await {
-                // A repeated report, which is only a sign of life.
+                // This is a repeated report, which is only a keep-alive.
                 Ok(Ok(Some(wire::SnapshotAnswer { answer: Some(Answer::Stored(stored)) })))
                     if !is_first && stored.chunks <= self.confirmed => {}
                 Ok(Ok(Some(wire::SnapshotAnswer { answer: Some(answer) }))) => return Ok(answer),

@@ -18,11 +18,11 @@ use super::{
 pub struct SnapshotSender {
     header: wire::SnapshotHeader,
     reader: Box<dyn SnapshotReader>,
-    /// Size of a chunk.
+    /// Size at which a chunk takes no further row.
     chunk_bytes: usize,
     tally: Tally,
-    /// Never empty. The first one is after the last chunk that the receiver has confirmed, or at
-    /// the start.
+    /// The positions at which an attempt can continue; never empty. The first is after the last
+    /// chunk that the receiver has confirmed, or at the start.
     resume_points: VecDeque<ResumePoint>,
 }
 

@@ -18,13 +18,13 @@ pub(crate) struct TransferMetrics {
 }
 
 impl TransferMetrics {
-    /// Begins a transfer to this member.
+    /// Begins a transfer to `member`.
     pub(crate) fn sending(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::SendBegan);
         Self { inbound, member, is_sent: true, began: clock::now(), ok: false }
     }
 
-    /// Begins a transfer from this member.
+    /// Begins a transfer from `member`.
     pub(crate) fn receiving(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::ReceiveBegan);
         Self { inbound, member, is_sent: false, began: clock::now(), ok: false }

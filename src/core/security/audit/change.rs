@@ -66,7 +66,7 @@ impl Change {
         Self { operation, subject: Some(subject.into()), ..Self::default() }
     }
 
-    /// A login attempt. The user may not exist.
+    /// Describes a login attempt. The user may not exist.
     pub fn login(name: &str) -> Self {
         match name.char_indices().nth(LOGIN_NAME_CHARS_MAX) {
             Some((at, _)) => Self::of("login", &name[..at]).detail(format!("shortened; the name has {} bytes", name.len())),
@@ -74,12 +74,10 @@ impl Change {
         }
     }
 
-    /// A user is added.
     pub fn user_add(name: &str) -> Self {
         Self::of("user add", name)
     }
 
-    /// A user's password is changed.
     pub fn user_change_password(name: &str) -> Self {
         Self::of("user change password", name)
     }
@@ -120,7 +118,7 @@ impl Change {
                 Some(Action::Begin(Begin { source, .. })) => Self::of("migration begin", format!("{source:x}")),
                 Some(Action::Users(_)) => Self::plain("migration users"),
                 Some(Action::Open(_)) => Self::plain("migration end"),
-                // The copied data.
+                // The other steps only copy data, and are not logged.
                 _ => return None,
             },
             Command::LeaseCheckpoint(_)
@@ -211,7 +209,6 @@ impl Change {
         })
     }
 
-    /// Adds a detail to the change.
     #[must_use]
     pub fn detail(self, detail: impl Into<String>) -> Self {
         Self { detail: Some(detail.into()), ..self }

@@ -27,19 +27,12 @@ pub(crate) struct AuditFile {
 }
 
 impl AuditFile {
-    /// Opens the file, or creates it.
-    ///
-    /// # Errors
-    /// If it cannot be opened.
     pub(crate) fn open(path: &Path, now: Instant) -> io::Result<Self> {
         let (file, inode) = open(path)?;
         Ok(Self { path: path.to_owned(), lines: Lines::new(file), inode, checked_at: now, error_logged_at: None })
     }
 
-    /// Writes a line.
-    ///
-    /// # Errors
-    /// See [`Lines::write`].
+    /// Writes a line, after switching to a new file if the log was rotated.
     pub(crate) fn write(&mut self, line: &[u8], now: Instant) -> io::Result<()> {
         if now.duration_since(self.checked_at) >= CHECK_INTERVAL {
             self.checked_at = now;
@@ -102,9 +95,6 @@ impl<W: Write> Lines<W> {
     }
 
     /// Writes a line, which must end with a line feed.
-    ///
-    /// # Errors
-    /// If the line was not written, or only in part.
     pub(crate) fn write(&mut self, line: &[u8]) -> io::Result<()> {
         if self.is_torn {
             self.out.write_all(b"\n")?;

@@ -33,10 +33,11 @@ use super::{
     stream::{Socket, Stream},
 };
 
-/// Time limit of a handshake. Source: etcd 3.7.1 (GHSA-6vch-q96h-7gc3).
+/// Time limit of a handshake. Source: etcd 3.7, `client/pkg/transport/listener_tls.go`.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Half-open connections at a time; fewer if file descriptors are scarce. After a restart, thousands of
-/// clients connect at once. With a lower limit they would close each other's connections again and again.
+/// Limit for half-open connections on the client port; it is lower if file descriptors are scarce.
+/// After a restart, thousands of clients connect at once. With a lower limit they would close each
+/// other's connections again and again.
 pub const HALF_OPEN_MAX: usize = 8192;
 /// Handshake steps that run at the same time.
 const CONCURRENT_STEPS: usize = 1;
@@ -92,7 +93,8 @@ impl fmt::Display for HandshakeError {
 }
 
 impl Handshakes {
-    /// `half_open_max` is at least 1.
+    /// Allows `half_open_max` half-open connections, but at least one. Each handshake must end
+    /// `within` this time.
     pub fn new(half_open_max: usize, within: Duration) -> Arc<Self> {
         Arc::new(Self {
             half_open: Mutex::default(),
@@ -117,9 +119,6 @@ impl Handshakes {
 
     /// Completes the TLS handshake. With `plain`, a connection that does not begin with TLS is
     /// accepted as it is.
-    ///
-    /// # Errors
-    /// See [`HandshakeError`].
     pub async fn open(
         &self,
         half_open: &mut HalfOpen,
@@ -196,7 +195,7 @@ async fn linger(mut io: Socket) {
         }
         Ok::<_, io::Error>(())
     };
-    // It does not matter whether the client has received the alert.
+    // The connection is closed either way, so the result is not needed.
     let _ = timeout(LINGER, drained).await;
 }
 

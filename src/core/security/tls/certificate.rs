@@ -1,8 +1,8 @@
 //! Names, addresses and purposes in a certificate.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::{
     certificate::X509Certificate,
     extensions::GeneralName,
@@ -148,7 +148,8 @@ pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
     most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX)
 }
 
-/// Returns whether a certificate may sign others. Source: Go; webpki does not check the key usage.
+/// Returns whether a certificate may sign others. Source: Go's `crypto/x509`. webpki does not check
+/// the key usage.
 ///
 /// It must be a CA, or of version 1, which cannot say so. Its key usage, if present, must include
 /// `keyCertSign`. Many self-signed certificates, such as those of `--auto-tls`, are marked as a CA
@@ -157,6 +158,11 @@ pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
 pub(crate) fn may_sign(certificate: &X509Certificate<'_>) -> bool {
     let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;
     is_authority && certificate.key_usage().is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
+}
+
+/// Converts seconds since 1970. Earlier dates become 1970.
+pub(crate) fn unix_time(secs: i64) -> UnixTime {
+    UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(secs).unwrap_or(0)))
 }
 
 #[cfg(test)]

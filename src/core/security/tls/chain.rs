@@ -19,19 +19,16 @@
 //! 4. Chains with name constraints or policy constraints are rejected. Only webpki checks names;
 //!    nothing here checks policies.
 
-use std::time::Duration;
-
 use rustls::pki_types::{CertificateDer, UnixTime};
 use webpki::Error;
 use x509_parser::{
     certificate::X509Certificate,
     extensions::{GeneralName, ParsedExtension, X509Extension},
-    time::ASN1Time,
     x509::X509Version,
 };
 
 use super::{
-    certificate::{Purpose, ValidityPeriod, intermediates_max, may_sign, parse},
+    certificate::{Purpose, ValidityPeriod, intermediates_max, may_sign, parse, unix_time},
     signature::has_signed,
     webpki_error::lacks_usage,
 };
@@ -67,23 +64,23 @@ pub(crate) fn verify_chain(
     if bundle.iter().any(|trusted| **trusted == **certificate) {
         return Ok(());
     }
-    let mut refusal = Error::UnknownIssuer;
+    let mut rejection = Error::UnknownIssuer;
     for authority in bundle.iter().filter_map(parse) {
         let found = search.find_leaf_below(&authority, intermediates_max(&authority));
         match found.and_then(|()| search.check_issuer(&authority, validity_period)) {
             Ok(()) => return Ok(()),
             Err(Error::UnknownIssuer) => {}
-            Err(error) => refusal = error,
+            Err(error) => rejection = error,
         }
     }
-    Err(refusal)
+    Err(rejection)
 }
 
 impl Search<'_> {
     /// Searches for the leaf below an issuer, with at most this number of intermediates between
     /// them.
     fn find_leaf_below(&mut self, issuer: &X509Certificate<'_>, intermediates: usize) -> Result<(), Error> {
-        let mut refusal = match self.check_signature(issuer, self.leaf) {
+        let mut rejection = match self.check_signature(issuer, self.leaf) {
             Ok(()) => return Ok(()),
             Err(error) => error,
         };
@@ -91,10 +88,10 @@ impl Search<'_> {
             match self.find_through(issuer, intermediate, intermediates) {
                 Ok(()) => return Ok(()),
                 Err(Error::UnknownIssuer) => {}
-                Err(error) => refusal = error,
+                Err(error) => rejection = error,
             }
         }
-        Err(refusal)
+        Err(rejection)
     }
 
     /// Searches for the leaf below an issuer, through this intermediate.
@@ -145,10 +142,10 @@ impl Search<'_> {
         let (validity, time) = (certificate.validity(), self.now);
         let now = i64::try_from(time.as_secs()).map_err(|_| Error::BadDerTime)?;
         if validity_period == ValidityPeriod::Enforced && now < validity.not_before.timestamp() {
-            return Err(Error::CertNotValidYet { time, not_before: unix_time(validity.not_before) });
+            return Err(Error::CertNotValidYet { time, not_before: unix_time(validity.not_before.timestamp()) });
         }
         if validity_period == ValidityPeriod::Enforced && now > validity.not_after.timestamp() {
-            return Err(Error::CertExpired { time, not_after: unix_time(validity.not_after) });
+            return Err(Error::CertExpired { time, not_after: unix_time(validity.not_after.timestamp()) });
         }
         if self.purpose.is_allowed_by(certificate) { Ok(()) } else { Err(lacks_usage(self.purpose)) }
     }
@@ -183,12 +180,8 @@ fn is_understood(extension: &X509Extension<'_>) -> bool {
     }
 }
 
-/// Returns whether names of this kind are compared.
+/// Returns whether Go knows names of this kind. A critical extension must have at least one of
+/// them.
 fn is_compared(name: &GeneralName<'_>) -> bool {
     matches!(name, GeneralName::DNSName(_) | GeneralName::IPAddress(_) | GeneralName::RFC822Name(_) | GeneralName::URI(_))
-}
-
-/// Converts a time for error texts; dates before 1970 become 1970.
-fn unix_time(time: ASN1Time) -> UnixTime {
-    UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(time.timestamp()).unwrap_or(0)))
 }

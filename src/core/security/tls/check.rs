@@ -5,17 +5,13 @@ use std::{
     fs,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
-use rustls::{
-    CertificateError, Error,
-    pki_types::{CertificateDer, UnixTime},
-};
+use rustls::{CertificateError, Error, pki_types::CertificateDer};
 use x509_parser::{certificate::X509Certificate, x509::X509Version};
 
 use super::{
-    certificate::{PeerCertificate, Purpose, ValidityPeriod, alternative_names, common_name, may_sign, parse},
+    certificate::{PeerCertificate, Purpose, ValidityPeriod, alternative_names, common_name, may_sign, parse, unix_time},
     expiry::{Expiries, Expiry, ExpiryKind},
     files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
     handshake_error::certificate_text,
@@ -68,12 +64,12 @@ pub struct CertificateFacts {
     pub not_after: i64,
 }
 
-/// A problem.
+/// A problem that the check has found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Whether handshakes fail because of it. Otherwise it is a warning.
     pub is_error: bool,
-    /// An identifier for scripts.
+    /// A stable name for scripts, such as `key-mismatch`.
     pub problem: &'static str,
     pub text: String,
 }
@@ -84,7 +80,8 @@ impl Report {
         self.findings.iter().all(|finding| !finding.is_error)
     }
 
-    /// Names the certificate with the problem, if the file has several.
+    /// Returns the quoted subject of the certificate with the problem, or an empty text if the file
+    /// has only one.
     fn which_of(&self, expiry: &Expiry, problem: &str) -> String {
         let of_file: Vec<_> = self.certificates.iter().filter(|found| found.file == expiry.path).collect();
         let found = of_file.iter().find(|found| match problem {
@@ -155,7 +152,7 @@ pub fn check(request: &CheckRequest, unix_secs: u64) -> Report {
         check_authorities(&mut report, ca, trust);
     }
     let has_valid_authority =
-        trust.as_ref().is_some_and(|(_, trust)| trust.has_valid_authority(time_of(unix_secs.cast_signed())));
+        trust.as_ref().is_some_and(|(_, trust)| trust.has_valid_authority(unix_time(unix_secs.cast_signed())));
     if let Some((path, contents)) = read(crl, REVOCATIONS, &mut report) {
         match &trust {
             Some((ca, trust)) => {
@@ -168,7 +165,7 @@ pub fn check(request: &CheckRequest, unix_secs: u64) -> Report {
                     let text = format!("{} can't be verified without a CA bundle: give --ca too", path.display());
                     report.error("revocation-list-alone", text);
                 }
-                // Otherwise the problem with the authorities is already reported.
+                // If a bundle was given but cannot be used, that is already reported.
             }
         }
     }
@@ -323,7 +320,7 @@ fn check_chain(
     let now = unix_secs.cast_signed();
     for (purpose, what, usage) in required_purposes(request) {
         let verify_chain =
-            |at, validity_period| trust.verify_chain(leaf, above, purpose, time_of(at), validity_period, algorithms);
+            |at, validity_period| trust.verify_chain(leaf, above, purpose, unix_time(at), validity_period, algorithms);
         let Err(error) = verify_chain(now, ValidityPeriod::Enforced) else { continue };
         // Dates are checked elsewhere. Here they would hide other problems.
         let at = time_when_all_are_valid(chain, now);
@@ -335,14 +332,14 @@ fn check_chain(
                 report.error("chain", text);
             }
             Ok(()) => {}
-            Err(reason) => report_refusal(report, (path, chain), (ca, trust), (what, usage), &reason),
+            Err(reason) => report_rejection(report, (path, chain), (ca, trust), (what, usage), &reason),
         }
         return Err(error);
     }
     Ok(())
 }
 
-fn report_refusal(
+fn report_rejection(
     report: &mut Report,
     (path, chain): (&Path, &[CertificateDer<'static>]),
     (ca, trust): (&Path, &Trust),
@@ -397,7 +394,8 @@ fn report_refusal(
     }
 }
 
-/// Returns a time at which the whole chain is valid: now if possible, or if there is no such time.
+/// Returns the time nearest to `now` at which the whole chain is valid, or `now` if there is no
+/// such time.
 fn time_when_all_are_valid(chain: &[CertificateDer<'_>], now: i64) -> i64 {
     let validities = chain.iter().filter_map(parse).map(|parsed| {
         let validity = parsed.validity();
@@ -406,10 +404,6 @@ fn time_when_all_are_valid(chain: &[CertificateDer<'_>], now: i64) -> i64 {
     let (from, until) =
         validities.fold((i64::MIN, i64::MAX), |(from, until), (begins, ends)| (from.max(begins), until.min(ends)));
     if from <= until { now.clamp(from, until) } else { now }
-}
-
-fn time_of(unix_secs: i64) -> UnixTime {
-    UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(unix_secs).unwrap_or(0)))
 }
 
 fn reason_not_to_sign(certificate: &X509Certificate<'_>) -> Option<&'static str> {

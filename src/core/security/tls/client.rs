@@ -14,7 +14,7 @@ use rustls::{
 
 use super::{
     expiry::{Expiries, Expiry, ExpiryKind},
-    files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
+    files::Contents,
     identity::{self, FixedCertificate},
     protocols::Protocols,
     reload::{Reloading, Watched},
@@ -60,7 +60,7 @@ impl ClientTls {
     /// Creates the configuration of a client.
     ///
     /// # Errors
-    /// The file and the problem.
+    /// If a file cannot be read or used. The error names the file.
     pub fn new(settings: &ClientTlsSettings) -> Result<Self, TlsError> {
         let ClientTlsSettings { identity, ca, server_name, skip_verify, protocols } = settings.clone();
         let settings = TlsSettings { client_identity: identity, ca, server_name, protocols, ..TlsSettings::default() };
@@ -71,9 +71,6 @@ impl ClientTls {
     ///
     /// It presents the server certificate unless there is a separate client certificate, and trusts
     /// the same authorities. With a self-signed certificate it accepts any server, as etcd does.
-    ///
-    /// # Errors
-    /// See [`ClientTls::new`].
     pub(crate) fn of_member(settings: &TlsSettings) -> Result<Self, TlsError> {
         let client_identity = settings.client_identity.clone().or_else(|| settings.identity.clone());
         Self::with("peer calls", &TlsSettings { client_identity, ..settings.clone() }, settings.auto.is_some())
@@ -81,7 +78,7 @@ impl ClientTls {
 
     fn with(name: &'static str, settings: &TlsSettings, skip_verify: bool) -> Result<Self, TlsError> {
         let settings = settings.clone();
-        let (files, server_name) = (files(&settings), settings.server_name.clone());
+        let (files, server_name) = (settings.files(settings.client_identity.as_ref()), settings.server_name.clone());
         let make = Box::new(move |contents: &Contents| make(contents, &settings, skip_verify));
         Ok(Self { setup: Arc::new(Reloading::new(name, files, make)?), server_name })
     }
@@ -118,16 +115,6 @@ impl ClientTls {
         let setup: Arc<dyn Watched> = Arc::clone(&self.setup) as _;
         Arc::downgrade(&setup)
     }
-}
-
-fn files(settings: &TlsSettings) -> Vec<(PathBuf, FileUse)> {
-    let mut files = Vec::new();
-    if let Some(identity) = &settings.client_identity {
-        files.extend([(identity.cert.clone(), CERTIFICATE), (identity.key.clone(), KEY)]);
-    }
-    files.extend(settings.ca.iter().map(|path| (path.clone(), AUTHORITIES)));
-    files.extend(settings.crl.iter().map(|path| (path.clone(), REVOCATIONS)));
-    files
 }
 
 fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Result<(ClientSetup, Expiries), TlsError> {

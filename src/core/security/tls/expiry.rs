@@ -25,15 +25,14 @@ pub enum ExpiryKind {
 pub struct Expiry {
     pub kind: ExpiryKind,
     pub path: PathBuf,
-    /// When all of the file's contents are valid, in seconds since 1970.
+    /// The time from which all of the file's contents are valid, in seconds since 1970.
     pub from: i64,
-    /// Seconds since 1970.
+    /// The time at which the first item expires, in seconds since 1970.
     pub until: i64,
     /// Lifetime of the item that expires first, in seconds.
     lifetime: i64,
 }
 
-/// The expiry dates of several files.
 pub(crate) type Expiries = Vec<Expiry>;
 
 impl ExpiryKind {

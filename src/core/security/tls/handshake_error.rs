@@ -111,7 +111,8 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
     }
 }
 
-/// Replaces long lists of object identifiers.
+/// The text for an unsupported signature algorithm. That of rustls is a long list of object
+/// identifiers.
 const UNIMPLEMENTED: &str =
     "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
 

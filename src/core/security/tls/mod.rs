@@ -14,7 +14,7 @@
 //! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
 //! | [`reload`], `expiry` | reloading of changed files; warnings before they expire |
 //! | [`self_signed`] | certificates for `--auto-tls` |
-//! | [`check`], `explain` | diagnosis of a set of files; error texts |
+//! | [`check`], `handshake_error` | diagnosis of a set of files; error texts |
 //!
 //! rustls and webpki verify chains, signatures and validity. These parts are added for
 //! compatibility with etcd:

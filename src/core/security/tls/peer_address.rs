@@ -12,7 +12,8 @@ use hickory_resolver::{
 use super::certificate::PeerCertificate;
 use crate::host_names;
 
-/// Compares the names in a client certificate with the client's address. Source: etcd 3.7.
+/// Compares the names in a client certificate with the client's address. Source: etcd 3.7,
+/// `client/pkg/transport/listener_tls.go`.
 ///
 /// The check succeeds if one of these holds:
 ///

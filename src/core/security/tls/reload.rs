@@ -68,16 +68,13 @@ struct State {
     callback: Option<ReloadCallback>,
 }
 
-/// Files that the thread checks.
+/// A value whose files the thread of [`watch`] checks periodically.
 pub trait Watched: Send + Sync {
     fn watch(&self);
 }
 
 impl<T: Send + Sync> Reloading<T> {
     /// Builds the first value.
-    ///
-    /// # Errors
-    /// If files cannot be read or used.
     pub(crate) fn new(name: &'static str, files: Vec<(PathBuf, FileUse)>, make: Make<T>) -> Result<Self, TlsError> {
         let changes = FileChanges::since_now(files.iter().map(|(path, _)| path.clone()).collect(), unix_millis());
         let contents = Contents::read(&files)?;
@@ -159,14 +156,13 @@ impl State {
     /// Each file is tracked separately, so one warning does not hide another.
     fn due_warnings(&mut self, now: Instant, unix_secs: i64) -> Vec<(&Expiry, &'static str)> {
         self.logged_warnings.resize(self.expiries.len(), None);
-        let due = |(expiry, logged_warnings): (_, &mut Option<(&'static str, Instant)>)| {
+        let due = |(expiry, last): (_, &mut Option<(&'static str, Instant)>)| {
             let warning = Expiry::warning(expiry, unix_secs)?;
-            let is_repeated = logged_warnings
-                .is_some_and(|(callback, at)| callback == warning && now.duration_since(at) < EXPIRY_WARNING_PAUSE);
+            let is_repeated = last.is_some_and(|(logged, at)| logged == warning && now.duration_since(at) < EXPIRY_WARNING_PAUSE);
             if is_repeated {
                 return None;
             }
-            *logged_warnings = Some((warning, now));
+            *last = Some((warning, now));
             Some((expiry, warning))
         };
         self.expiries.iter().zip(&mut self.logged_warnings).filter_map(due).collect()
@@ -198,9 +194,6 @@ impl<T: Send + Sync> Watched for Reloading<T> {
 }
 
 /// Starts a thread that checks the files of all `watched` values until none is left.
-///
-/// # Errors
-/// If the thread cannot be started.
 pub(crate) fn watch(watched: Vec<Weak<dyn Watched>>) -> std::io::Result<()> {
     let check_files = move || {
         loop {

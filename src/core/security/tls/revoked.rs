@@ -51,9 +51,6 @@ impl Revoked {
     }
 
     /// Calls `take` with each list in `path`, without verifying its issuer.
-    ///
-    /// # Errors
-    /// If a list cannot be read, or `take` returns an error.
     pub(crate) fn lists(
         contents: &Contents,
         path: &Path,

@@ -30,9 +30,6 @@ const DAYS_PER_YEAR: i64 = 365;
 
 /// Returns the certificate in the directory. Creates a new one if it is missing, unusable or about
 /// to expire.
-///
-/// # Errors
-/// If it cannot be created or written.
 pub(crate) fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
     let files = IdentityFiles { cert: auto.dir.join(CERT), key: auto.dir.join(KEY_NAME) };
     let now = (clock::unix_millis() / 1000).cast_signed();
@@ -55,7 +52,7 @@ fn make(auto: &AutoTls, files: &IdentityFiles, now: i64) -> Result<(), TlsError>
     let mut hosts = auto.hosts.clone();
     hosts.sort();
     hosts.dedup();
-    // Unspecified addresses such as `0.0.0.0` are no names.
+    // Unspecified addresses such as `0.0.0.0` identify no host, so they are left out.
     hosts.retain(|host| host.parse::<IpAddr>().map_or(!host.is_empty(), |address| !address.is_unspecified()));
     let mut params = CertificateParams::new(hosts).map_err(making)?;
     let mut subject = DistinguishedName::new();

@@ -6,7 +6,7 @@ use rustls::{ServerConfig, server::NoServerSessionStorage};
 
 use super::{
     expiry::{Expiries, Expiry, ExpiryKind},
-    files::{AUTHORITIES, CERTIFICATE, Contents, FileUse, KEY, REVOCATIONS},
+    files::Contents,
     identity::{self, FixedCertificate},
     reload::{Reloading, Watched},
     revoked::Revoked,
@@ -17,7 +17,7 @@ use super::{
     verify::{ClientVerifier, Rules},
 };
 
-/// HTTP/2 and HTTP/1.1.
+/// The protocols that a handshake offers (ALPN).
 const BOTH: &[&[u8]] = &[b"h2", b"http/1.1"];
 const HTTP_2: &[&[u8]] = &[b"h2"];
 
@@ -39,7 +39,7 @@ impl ServerTls {
     /// `name` is the port's name in the log; `ca_flag` is the flag for authorities, used in errors.
     ///
     /// # Errors
-    /// The file and the problem.
+    /// If a file cannot be read or used, or the settings contradict each other.
     pub fn new(name: &'static str, ca_flag: &'static str, settings: &TlsSettings) -> Result<Self, TlsError> {
         let mut settings = settings.clone();
         if settings.identity.is_none()
@@ -53,7 +53,7 @@ impl ServerTls {
         }
         let for_making = settings.clone();
         let make = Box::new(move |contents: &Contents| make(contents, &for_making));
-        let configs = Arc::new(Reloading::new(name, files(&settings), make)?);
+        let configs = Arc::new(Reloading::new(name, settings.files(settings.identity.as_ref()), make)?);
         Ok(Self { configs, settings })
     }
 
@@ -83,16 +83,6 @@ impl ServerTls {
     }
 }
 
-fn files(settings: &TlsSettings) -> Vec<(std::path::PathBuf, FileUse)> {
-    let mut files = Vec::new();
-    if let Some(identity) = &settings.identity {
-        files.extend([(identity.cert.clone(), CERTIFICATE), (identity.key.clone(), KEY)]);
-    }
-    files.extend(settings.ca.iter().map(|path| (path.clone(), AUTHORITIES)));
-    files.extend(settings.crl.iter().map(|path| (path.clone(), REVOCATIONS)));
-    files
-}
-
 fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expiries), TlsError> {
     let provider = settings.protocols.provider();
     let mut expiries = Expiries::new();
@@ -120,12 +110,12 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
-    let speaking = |protocols: &[&[u8]]| {
+    let offering = |protocols: &[&[u8]]| {
         let mut config = config.clone();
         config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         Arc::new(config)
     };
-    Ok((Configs { both: speaking(BOTH), http_2: speaking(HTTP_2) }, expiries))
+    Ok((Configs { both: offering(BOTH), http_2: offering(HTTP_2) }, expiries))
 }
 
 /// Reads the rules that apply to valid certificates: revocation lists and allowed names.

@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use super::protocols::Protocols;
+use super::{
+    files::{AUTHORITIES, CERTIFICATE, FileUse, KEY, REVOCATIONS},
+    protocols::Protocols,
+};
 
 /// TLS settings of one kind of port: for clients or for other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,5 +58,16 @@ impl TlsSettings {
     /// Returns whether clients must present a certificate.
     pub fn demands_certificates(&self) -> bool {
         self.client_cert_auth || self.ca.is_some()
+    }
+
+    /// Lists the files to read for a side that presents `identity`.
+    pub(super) fn files(&self, identity: Option<&IdentityFiles>) -> Vec<(PathBuf, FileUse)> {
+        let mut files = Vec::new();
+        if let Some(identity) = identity {
+            files.extend([(identity.cert.clone(), CERTIFICATE), (identity.key.clone(), KEY)]);
+        }
+        files.extend(self.ca.iter().map(|path| (path.clone(), AUTHORITIES)));
+        files.extend(self.crl.iter().map(|path| (path.clone(), REVOCATIONS)));
+        files
     }
 }

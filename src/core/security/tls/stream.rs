@@ -19,8 +19,7 @@ use super::{
     handshake_error::with_explanation,
 };
 
-/// Silence after which the system checks whether the other side still exists, and the time between
-/// such checks.
+/// Idle time after which TCP sends a keep-alive probe, and the time between two probes.
 const KEEPALIVE: Duration = Duration::from_secs(15);
 
 /// A TCP or Unix socket.
@@ -38,8 +37,8 @@ pub enum Stream {
 }
 
 impl Socket {
-    /// Turns off Nagle's algorithm, so that small messages are sent at once.
-    /// Lets the system close the connection if the other side vanishes. Source: Go.
+    /// Lets the system close the connection if the other side is gone. The interval is the default
+    /// of Go's package `net`.
     pub fn set_keepalive(&self) -> io::Result<()> {
         let keepalive = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
         match self {
@@ -48,6 +47,7 @@ impl Socket {
         }
     }
 
+    /// Turns off Nagle's algorithm, so that small messages are sent at once.
     pub fn set_nodelay(&self) -> io::Result<()> {
         match self {
             Self::Tcp(stream) => stream.set_nodelay(true),

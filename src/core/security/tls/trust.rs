@@ -81,8 +81,8 @@ impl Trust {
         Self { certificates, authorities, limits, subjects }
     }
 
-    /// Returns the subjects that a server sends so that clients can choose a certificate. Source:
-    /// Go, which sends all of the bundle.
+    /// Returns the subjects that a server sends so that clients can choose a certificate. As with
+    /// Go's `crypto/tls`, these are all subjects of the bundle.
     pub(crate) fn subjects(&self) -> &[DistinguishedName] {
         &self.subjects
     }
@@ -97,9 +97,6 @@ impl Trust {
     /// The chain must lead to an authority of the bundle, or the bundle must contain the
     /// certificate itself. If webpki rejects the chain, [`chain`] verifies it again, because it can
     /// parse more certificates.
-    ///
-    /// # Errors
-    /// Why the chain is rejected.
     pub(crate) fn verify_chain(
         &self,
         leaf: &CertificateDer<'_>,
@@ -109,12 +106,12 @@ impl Trust {
         validity_period: ValidityPeriod,
         algorithms: &[&dyn SignatureVerificationAlgorithm],
     ) -> Result<(), Error> {
-        let Err(refusal) = self.verify_with_webpki(leaf, intermediates, purpose, now, validity_period, algorithms) else {
+        let Err(rejection) = self.verify_with_webpki(leaf, intermediates, purpose, now, validity_period, algorithms) else {
             return Ok(());
         };
         match chain::verify_chain(leaf, intermediates, &self.certificates, purpose, now, validity_period) {
             Ok(()) => Ok(()),
-            Err(reason) => Err(from_webpki(if is_format_error(&refusal) { reason } else { refusal })),
+            Err(reason) => Err(from_webpki(if is_format_error(&rejection) { reason } else { rejection })),
         }
     }
 
@@ -173,10 +170,10 @@ impl Limits {
 }
 
 /// Returns whether webpki rejects the form of a certificate, not its contents.
-fn is_format_error(refusal: &webpki::Error) -> bool {
+fn is_format_error(rejection: &webpki::Error) -> bool {
     use webpki::Error as Of;
     matches!(
-        refusal,
+        rejection,
         Of::BadDer
             | Of::BadDerTime
             | Of::CaUsedAsEndEntity

@@ -69,20 +69,20 @@ fn verify_tls12(
     let key = RawPublicKeyEntity::try_from(&key).map_err(from_webpki)?;
     let schemes = provider.signature_verification_algorithms.mapping;
     let algorithms = schemes.iter().find(|(scheme, _)| *scheme == signed.scheme).map(|(_, algorithms)| *algorithms);
-    let mut refusal = Error::from(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme);
+    let mut rejection = Error::from(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme);
     for algorithm in algorithms.unwrap_or_default() {
         match key.verify_signature(*algorithm, message, signed.signature()) {
             Ok(()) => return Ok(HandshakeSignatureValid::assertion()),
             Err(error) => {
                 let is_of_another_curve = matches!(error, webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_));
-                refusal = from_webpki(error);
+                rejection = from_webpki(error);
                 if !is_of_another_curve {
                     break;
                 }
             }
         }
     }
-    Err(refusal)
+    Err(rejection)
 }
 
 fn verify_tls13(

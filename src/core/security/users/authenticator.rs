@@ -22,6 +22,7 @@ pub struct Authenticator {
 /// Returns the next random number.
 pub type RandomNumbers = Box<dyn Fn() -> u64 + Send + Sync>;
 
+/// How a member issues and verifies tokens.
 pub(crate) enum Provider {
     None,
     Simple,
@@ -38,10 +39,10 @@ pub enum AuthSetupError {
 }
 
 impl Authenticator {
-    /// Reads the keys of signed tokens and opens the audit log, if there are to be any.
+    /// Reads the keys of signed tokens and opens the audit log, if they are configured.
     ///
     /// # Errors
-    /// When one of them cannot be read or opened.
+    /// If a key cannot be read or used, or the audit log cannot be opened.
     pub fn new(config: &AuthConfig) -> Result<Self, AuthSetupError> {
         let tokens = match &config.tokens {
             TokenConfig::None => Provider::None,
@@ -58,7 +59,8 @@ impl Authenticator {
         })
     }
 
-    /// Replaces the hashing of passwords and the source of tokens, so that a run can be repeated.
+    /// Replaces the hashing of passwords and the source of tokens, so that the simulator can repeat
+    /// a run.
     pub fn with_sources(self, passwords: Passwords, random: RandomNumbers) -> Self {
         Self { passwords, random, ..self }
     }
@@ -70,7 +72,7 @@ impl Authenticator {
 }
 
 impl Default for Authenticator {
-    /// Simple tokens and no audit log, as by default.
+    /// Uses simple tokens and no audit log.
     fn default() -> Self {
         Self::new(&AuthConfig::default()).expect("by default no file is read and none opened")
     }

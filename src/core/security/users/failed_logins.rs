@@ -1,14 +1,16 @@
 //! Limits failed logins for each user name.
 //!
-//! A failed login uses up an attempt, which comes back later:
+//! Each failed login uses up one attempt. Attempts are restored at a fixed rate, as in a token
+//! bucket:
 //!
 //! | attempts for a user name | at once | then one per |
 //! |---|---|---|
 //! | [`OWN`]: from one source | 3 | 5 minutes |
 //! | [`SHARED`]: from all sources that have used up their own | 7 | second |
 //!
-//! So one source has ten attempts at once, then one per second, and many sources together do not
-//! have many more. Failures elsewhere lock no user out: each source keeps its own attempts.
+//! So one source has 10 attempts at once, and then one per second. Each further source adds only
+//! its own 3. Failures from other sources never lock a user out, because each source keeps its own
+//! attempts.
 //!
 //! Unknown user names are treated in the same way. Names are stored as digests, so long names take
 //! no more memory.
@@ -25,8 +27,8 @@ use super::source::Source;
 
 const OWN: Limit = Limit { at_once: 3, interval: Duration::from_secs(300) };
 const SHARED: Limit = Limit { at_once: 7, interval: Duration::from_secs(1) };
-/// Entries, about 5 MB. Above this, failures are forgotten. Filling the table costs as many password
-/// hashes.
+/// Limit for the table, about 5 MB. When it is reached, all failures are forgotten. Each entry
+/// costs an attacker the wait for one password hash.
 const ENTRIES_MAX: usize = 50_000;
 
 #[derive(Clone, Copy)]
@@ -55,7 +57,8 @@ impl LoginKey {
     }
 }
 
-/// For a user name and a source, or all sources together: when all attempts are back.
+/// The time at which all attempts are restored, by user name and source. The source `None` stands
+/// for the shared attempts.
 #[derive(Default)]
 pub(crate) struct FailedLogins(Mutex<HashMap<(NameDigest, Option<Source>), Instant>>);
 

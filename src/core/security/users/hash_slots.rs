@@ -7,9 +7,9 @@
 //! logins of another    ──► slots of that source ─┴─► common slots ──► threads
 //! ```
 //!
-//! Both are given in the order of arrival, and a source has as many slots as there are common ones.
-//! So one source may use all threads. But however many logins it sends, it delays another source by
-//! about one hash.
+//! Both kinds are granted in the order of arrival, and each source has as many slots as there are
+//! common ones. So a single source can use all threads, but it delays another source by only about
+//! one hash.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -36,7 +36,7 @@ impl HashSlots {
         Self { count, common: Arc::new(Semaphore::new(count)), of_sources: Mutex::default() }
     }
 
-    /// Waits for a slot. A login that is given up meanwhile leaves the queue.
+    /// Waits for a slot. A login that is cancelled meanwhile leaves the queue.
     pub(crate) async fn take(&self, source: Source) -> HashSlot {
         let of_source = self.slots_of(source).acquire_owned().await.expect("it is never closed");
         let common = Arc::clone(&self.common).acquire_owned().await.expect("it is never closed");

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The server's login module (`server/login.rs`) combines these parts. Permissions are checked
-//! later, by `state::auth`. While authentication is disabled, credentials are ignored. Requests of
-//! the members themselves need no user.
+//! later, by [`quorate_state::auth`]. While authentication is disabled, credentials are ignored.
+//! Requests of the members themselves need no user.
 //!
 //! - [`passwords`] hashes and verifies passwords; `hash_slots` shares its threads between clients,
 //!   and [`failed_logins`] limits guessing

@@ -1,6 +1,6 @@
 //! Hashes and verifies passwords with bcrypt.
 //!
-//! A bcrypt hash takes tens of milliseconds of CPU time on purpose. Strangers who guess passwords
+//! A bcrypt hash takes tens of milliseconds of CPU time on purpose. Clients that guess passwords
 //! must neither keep users from logging in nor slow down other requests:
 //!
 //! - **Few threads.** Half as many threads as there are CPUs compute hashes.
@@ -11,8 +11,8 @@
 //!   is valid only for the stored hash that it was verified against, so changing the password or
 //!   replacing the user invalidates it.
 //!
-//! A login that waits is a request like any other: the caller limits its time, and the listener the
-//! number of requests.
+//! The queue of logins needs no limit here: `server/login.rs` limits the time of each wait, and the
+//! listener limits the number of requests.
 //!
 //! Unknown users cost one hash too, so response times do not reveal which users exist.
 //! The simulator replaces bcrypt and the threads through [`Hashing`].
@@ -34,10 +34,10 @@ use super::{
 };
 use crate::clock::Clock;
 
-/// Entries for known passwords, one per user.
+/// Limit for known passwords, one per user. When it is reached, an arbitrary one is forgotten.
 const KNOWN_MAX: usize = 10_000;
 /// bcrypt uses only this many bytes. A new password that is longer is refused; the rest of a longer
-/// login password is ignored. Source: etcd's library.
+/// login password is ignored. Source: `golang.org/x/crypto/bcrypt`, which etcd uses.
 const PASSWORD_BYTES_MAX: usize = 72;
 
 /// Why a password was not hashed or verified.
@@ -98,7 +98,7 @@ struct KnownPassword {
 }
 
 impl Passwords {
-    /// `cost` is the bcrypt cost of new hashes.
+    /// Uses bcrypt, with `cost` for new hashes, on at most half of the CPUs.
     pub fn new(cost: u32) -> Self {
         let cpus = thread::available_parallelism().map_or(1, usize::from);
         Self::with(Arc::new(Bcrypt { cost }), (cpus / 2).max(1))
@@ -116,9 +116,6 @@ impl Passwords {
     }
 
     /// Checks that a new password is not longer than bcrypt accepts.
-    ///
-    /// # Errors
-    /// [`PasswordError::TooLong`].
     pub(crate) fn check_length(password: &str) -> Result<(), PasswordError> {
         if password.len() > PASSWORD_BYTES_MAX { Err(PasswordError::TooLong) } else { Ok(()) }
     }
@@ -126,7 +123,8 @@ impl Passwords {
     /// Hashes a new password.
     ///
     /// # Errors
-    /// See [`PasswordError`].
+    /// [`PasswordError::TooLong`] above 72 bytes, or [`PasswordError::Failed`] if the hash cannot
+    /// be computed.
     pub async fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError> {
         Self::check_length(password)?;
         // Only root can set passwords, so this does not wait behind the logins of its address.
@@ -135,8 +133,8 @@ impl Passwords {
         self.compute(slot, move |hashing| hashing.hash(&password)).await?
     }
 
-    /// Returns whether the password is correct. Without a user it is not, and the answer takes as
-    /// long.
+    /// Returns whether the password is correct. For an unknown user (`None`) the result is false,
+    /// and takes as long as for a wrong password.
     ///
     /// # Errors
     /// [`PasswordError::Busy`] after too many failed logins for this name.

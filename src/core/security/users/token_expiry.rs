@@ -21,9 +21,10 @@ use parking_lot::Mutex;
 
 use quorate_state::auth::TokenDigest;
 
-/// Longest quarter of a lifetime: ten years, so that no time overflows.
+/// Upper bound for a quarter of the lifetime: ten years. It keeps additions to an `Instant` from
+/// overflowing.
 const QUARTER_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
-/// Tokens that one log entry renews. Further tokens are renewed at their next use.
+/// Limit for the tokens that one log entry renews. Further tokens are renewed at their next use.
 const RENEWED_MAX: usize = 4096;
 
 /// The age of log entries, and the tokens to be renewed.
@@ -42,7 +43,7 @@ struct State {
 }
 
 impl TokenExpiry {
-    /// `lifetime` is how long an unused token stays valid at least.
+    /// Creates the expiry for tokens that stay valid for at least `lifetime` without being used.
     pub fn new(lifetime: Duration) -> Self {
         let quarter = QUARTER_MAX.min(lifetime / 4);
         Self { quarter, expires_after: quarter * 5, state: Mutex::default() }
@@ -73,8 +74,8 @@ impl TokenExpiry {
         old.last().map_or(0, |(_, index)| *index)
     }
 
-    /// Returns whether a token is still valid that log entry `renewed` issued or last renewed. If it
-    /// is, records that it is in use.
+    /// Returns whether a token is still valid, and queues it for renewal if that is due. `renewed`
+    /// is the index of the entry that issued or last renewed it.
     pub(crate) fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
         let mut state = self.state.lock();
         if renewed <= self.expired_in(&state, now) {

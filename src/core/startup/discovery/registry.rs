@@ -6,7 +6,8 @@
 //! /_etcd/registry/TOKEN/members/MEMBER-ID   NAME=PEER-URL,NAME=PEER-URL…; the id in hexadecimal
 //! ```
 //!
-//! The first members in the order of key creation form the cluster. Source: etcd 3.7.
+//! The first members in the order of key creation form the cluster. Source: etcd 3.7,
+//! `server/etcdserver/api/v3discovery/discovery.go`.
 
 use bytes::Bytes;
 
@@ -42,7 +43,6 @@ pub fn members_prefix(token: &str) -> String {
     format!("{PREFIX}/{token}/members/")
 }
 
-/// Returns the key of a member.
 pub(crate) fn member_key(token: &str, id: u64) -> Bytes {
     format!("{}{id:x}", members_prefix(token)).into()
 }
@@ -64,7 +64,7 @@ pub fn range_end(prefix: &str) -> Bytes {
 /// Parses the cluster size.
 ///
 /// # Errors
-/// [`DiscoveryError::BadSize`].
+/// [`DiscoveryError::BadSize`] unless it is a decimal number from 1 to [`SIZE_MAX`].
 pub fn parse_size(token: &str, value: &[u8]) -> Result<usize, DiscoveryError> {
     let text = String::from_utf8_lossy(value);
     let size = text.parse().ok().filter(|size| (1..=SIZE_MAX).contains(size));

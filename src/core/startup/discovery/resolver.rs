@@ -22,9 +22,6 @@ pub(crate) struct SrvResolver(TokioResolver);
 
 impl SrvResolver {
     /// Creates a resolver for the system's name servers, or for the given one.
-    ///
-    /// # Errors
-    /// If the system's configuration cannot be read.
     pub(crate) fn new(name_server: Option<SocketAddr>) -> Result<Self, DiscoveryError> {
         let builder = match name_server {
             Some(server) => Ok(TokioResolver::builder_with_config(only(server), TokioRuntimeProvider::default())),

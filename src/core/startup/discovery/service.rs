@@ -41,7 +41,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// Longest time without an event on the watch. After it, the members are read again and missing
 /// ones logged.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Errors after which a new login helps.
+/// Error texts that mean that the token is no longer valid, so a new login helps.
 const TOKEN_EXPIRED: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
 /// etcd closes connections that send pings more often.
 const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
@@ -113,8 +113,7 @@ fn check_capacity(
         return Err(DiscoveryError::Full { token: from.token.clone(), size, members });
     }
     let own = format!("{id:x}");
-    let first = registered.iter().take(size);
-    match first.into_iter().find(|registration| registration.member.name == member.name && registration.id != own) {
+    match registered.iter().take(size).find(|registration| registration.member.name == member.name && registration.id != own) {
         Some(other) => Err(DiscoveryError::NameTaken { name: member.name.clone(), id: other.id.clone() }),
         None => Ok(()),
     }
@@ -138,7 +137,7 @@ struct Service<'c> {
 /// A connection that adds the user's token to each request.
 type AuthenticatedChannel = InterceptedService<Channel, Token>;
 
-/// `None` without a login.
+/// Adds the user's token to each request. It is `None` if no login is needed.
 #[derive(Clone)]
 struct Token(Option<MetadataValue<Ascii>>);
 
@@ -168,7 +167,8 @@ impl Service<'_> {
         let request = RangeRequest {
             key: prefix.into(),
             range_end,
-            // Further registrations cannot count, because this exceeds any size.
+            // Only the first registrations form the cluster. This limit allows for invalid ones
+            // among them.
             limit: 2 * registry::SIZE_MAX as i64,
             sort_order: SortOrder::Ascend.into(),
             sort_target: SortTarget::Create.into(),
@@ -342,7 +342,7 @@ impl Failure {
     }
 }
 
-/// Returns the innermost cause; the outer errors only report that the transport failed.
+/// Returns the innermost cause; the outer errors only report that the connection failed.
 fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let mut error = error;
     while let Some(source) = error.source() {

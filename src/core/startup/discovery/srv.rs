@@ -1,6 +1,7 @@
 //! DNS SRV records: their names, their order, and the members that they describe.
 //!
-//! Source: RFC 2782 for the order; etcd 3.7 for the names, and for one member per record.
+//! Source: RFC 2782 for the order. The names, and the rule that each record is one member, are from
+//! etcd 3.7, `client/pkg/srv/srv.go`.
 
 use super::{error::DiscoveryError, url_target::UrlTarget};
 use crate::config::InitialMember;

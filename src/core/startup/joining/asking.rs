@@ -1,6 +1,6 @@
 //! Queries the other members for what they know about the cluster, all at the same time.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_proto::peer as wire;
@@ -9,11 +9,11 @@ use crate::{
     clock,
     config::ServerConfig,
     peer::{self, AskError},
-    security::tls::ClientTls,
 };
 use quorate_raft::term_max;
 
-/// Timeout of the first query. Source: etcd.
+/// Timeout of the first query. Source: etcd 3.7, `BootstrapTimeoutEffective` in
+/// `server/config/config.go`.
 pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for members that did not answer in time: enough for a latency of 500 ms in each
 /// direction.
@@ -53,16 +53,16 @@ pub(crate) struct Answer {
 /// Results of querying all members once.
 #[derive(Debug, Default)]
 pub(crate) struct Round {
-    /// From the members that know their cluster.
+    /// The answers of the members that know their cluster.
     pub answers: Vec<Answer>,
     /// The other URLs, each with the reason.
     pub failures: Vec<String>,
-    /// Whether a query timed out. That member may still know something.
+    /// Whether a query timed out. That member may be running, so it is worth asking again.
     pub is_unfinished: bool,
 }
 
-/// Queries all URLs of the other members in `initial_cluster`, also whether `member` was removed.
-/// `limit` applies to each query after its host is looked up.
+/// Asks all URLs of the other members in `initial_cluster` for their cluster, and whether `member`
+/// was removed from it. `limit` applies to each query after its host is looked up.
 pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -> Round {
     let tls = match super::super::tls_files::peer_calls(config) {
         Ok(tls) => tls,
@@ -70,11 +70,11 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
     };
     let others = config.initial_cluster.iter().filter(|other| other.name != config.name);
     let urls: Vec<String> = others.flat_map(|other| other.peer_urls.clone()).collect();
-    let asked = join_all(urls.into_iter().map(|url| ask(url, member, limit, tls.as_ref()))).await;
+    let answers = join_all(urls.iter().map(|url| peer::ask_cluster(url, member, limit, tls.as_ref()))).await;
     let mut round = Round::default();
-    for (url, answer) in asked {
+    for (url, answer) in urls.into_iter().zip(answers) {
         match answer {
-            Ok(answer) => match refuse(&answer) {
+            Ok(answer) => match reason_to_ignore(&answer) {
                 Some(reason) => round.failures.push(format!("{url}: {reason}")),
                 None => round.answers.push(parse_answer(url, answer)),
             },
@@ -87,20 +87,10 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
     round
 }
 
-async fn ask(
-    url: String,
-    member: u64,
-    limit: Duration,
-    tls: Option<&Arc<ClientTls>>,
-) -> (String, Result<wire::ClusterAnswer, AskError>) {
-    let answer = peer::ask_cluster(&url, member, limit, tls).await;
-    (url, answer)
-}
-
-/// Why an answer can't be used, if so.
-fn refuse(answer: &wire::ClusterAnswer) -> Option<String> {
+/// Returns why an answer must be ignored, or `None` if it can be used.
+fn reason_to_ignore(answer: &wire::ClusterAnswer) -> Option<String> {
     if answer.members.is_empty() {
-        // It is starting or joining itself.
+        // The other member is itself still starting or joining.
         return Some("it does not know its cluster yet".to_owned());
     }
     // This member will store the term, and terms never decrease.
@@ -129,8 +119,8 @@ mod tests {
     #[test]
     fn impossible_term_is_refused() {
         let answer = |term| wire::ClusterAnswer { members: vec![wire::ClusterMember::default()], term, ..Default::default() };
-        assert_eq!(refuse(&answer(1 << 30)), None);
-        assert!(refuse(&answer(1 << 62)).is_some());
-        assert_eq!(refuse(&answer(u64::MAX)).unwrap(), format!("its term, {}, is impossibly high", u64::MAX));
+        assert_eq!(reason_to_ignore(&answer(1 << 30)), None);
+        assert!(reason_to_ignore(&answer(1 << 62)).is_some());
+        assert_eq!(reason_to_ignore(&answer(u64::MAX)).unwrap(), format!("its term, {}, is impossibly high", u64::MAX));
     }
 }

@@ -26,8 +26,8 @@ pub(crate) struct Found {
 
 /// Chooses a result from the answers of a round; `None` if there are none.
 ///
-/// A permanent error comes first, then the first answer that has all members, then the first
-/// temporary error.
+/// Any permanent error is returned. Otherwise the result is the first answer that matches the
+/// flags, or else the first temporary error.
 pub(crate) async fn choose(config: &ServerConfig, answers: &[Answer]) -> Option<Result<Found, JoinError>> {
     let first = answers.first()?;
     if let Some(other) = answers.iter().find(|answer| answer.cluster_id != first.cluster_id) {
@@ -65,7 +65,8 @@ fn check_version(cluster: &str) -> Result<(), JoinError> {
     Err(JoinError::OtherVersion { cluster: cluster.to_owned(), min, max: CLUSTER_VERSION })
 }
 
-/// Checks that the flags and the cluster list the same members. Source: etcd 3.7.
+/// Checks that the flags and the cluster list the same members. Source: etcd 3.7,
+/// `ValidateClusterAndAssignIDs` in `server/etcdserver/api/membership/cluster.go`.
 fn match_members(
     config: &ServerConfig,
     answer: &Answer,

@@ -40,9 +40,6 @@ const ANSWERS_WITHOUT_THIS_MEMBER_MAX: u32 = 4;
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Determines the identity of a member with a new data directory, and its cluster.
-///
-/// # Errors
-/// If the cluster is not found, or this member must not start.
 pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
     let listed = listed(config).await?;
     if config.join_existing {
@@ -92,9 +89,9 @@ async fn listed_by_dns(config: &ServerConfig, from: &SrvDiscovery) -> Result<Ser
 /// Refuses to start a new cluster if another member knows this one's id as used.
 ///
 /// Members that do not answer in time are asked once more, with a longer timeout. Unreachable
-/// members are not waited for: when a cluster starts for the first time, none is there yet. A
-/// member that starts later refuses one whose data directory is not the known one
-/// (`peer::Directories`).
+/// members are not waited for: when a cluster starts for the first time, they are not running yet.
+/// If one of them knew this member with other data, `peer/directories.rs` detects that when they
+/// connect.
 async fn refuse_used_id(config: &ServerConfig, identity: Identity) -> Result<(), JoinError> {
     if config.initial_cluster.len() < 2 {
         return Ok(());
@@ -115,7 +112,7 @@ async fn refuse_used_id(config: &ServerConfig, identity: Identity) -> Result<(),
 /// Finds this member in the cluster that it joins.
 async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
     if config.initial_cluster.iter().all(|member| member.name == config.name) {
-        return Err(JoinError::NobodyToAsk { name: config.name.clone() });
+        return Err(JoinError::NoOtherMember { name: config.name.clone() });
     }
     let began = crate::clock::now();
     let mut without_this_member = 0;
@@ -139,8 +136,8 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
                 }
                 error
             }
-            None if began.elapsed() >= JOIN_TIMEOUT => return Err(JoinError::NobodyAnswers { tried: round.failures }),
-            None => JoinError::NobodyAnswers { tried: round.failures },
+            None if began.elapsed() >= JOIN_TIMEOUT => return Err(JoinError::Unreachable { tried: round.failures }),
+            None => JoinError::Unreachable { tried: round.failures },
         };
         tracing::warn!(%error, "cannot join the cluster yet; trying again");
         tokio::time::sleep(ROUND_INTERVAL).await;

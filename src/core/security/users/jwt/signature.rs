@@ -64,9 +64,6 @@ pub(crate) enum PublicKey {
 
 impl Algorithm {
     /// Reads the key that signs: any text for HMAC, else a private key in PEM.
-    ///
-    /// # Errors
-    /// See [`KeyError`].
     pub(crate) fn private_key(self, text: &[u8]) -> Result<PrivateKey, KeyError> {
         let der = || first_section(text, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"]).map(|(_, der)| der);
         Ok(match self {
@@ -84,9 +81,6 @@ impl Algorithm {
 
     /// Reads the key that verifies, from a public key or a certificate in PEM. HMAC has none and
     /// returns `None`.
-    ///
-    /// # Errors
-    /// See [`KeyError`].
     pub(crate) fn public_key(self, text: &[u8]) -> Result<Option<PublicKey>, KeyError> {
         let Some(verification) = self.verification() else { return Ok(None) };
         let (kind, mut der) = first_section(text, &["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"])?;
@@ -121,10 +115,6 @@ impl Algorithm {
 }
 
 impl PrivateKey {
-    /// Signs a message.
-    ///
-    /// # Errors
-    /// If the library fails, which it does not explain.
     pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Unspecified> {
         let random = SystemRandom::new();
         Ok(match self {

@@ -40,9 +40,6 @@ fn seconds<'de, D: Deserializer<'de>>(date: D) -> Result<Option<f64>, D::Error> 
 }
 
 /// Signs a token. `algorithm` is the name for its header.
-///
-/// # Errors
-/// [`SignError::Internal`].
 pub(crate) fn encode(claims: &impl Serialize, algorithm: &str, key: &PrivateKey) -> Result<String, SignError> {
     let internal = |error: &dyn std::fmt::Display| SignError::Internal(error.to_string());
     let header = serde_json::json!({"typ": "JWT", "alg": algorithm}).to_string();

@@ -39,7 +39,7 @@ use super::{
         AcceptLimits, CONCURRENT_CALLS_MAX, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL_SERVER,
         RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT, STREAM_WINDOW_BYTES,
     },
-    link::Peer as Callee,
+    link::Peer as LinkedPeer,
     message_type::{self, Route},
     outbox::Outbox,
     queue::Outgoing,
@@ -71,8 +71,9 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (stop, stopping) = watch::channel(false);
     let slot = Arc::new(ReceiveSlot::new(SNAPSHOT_RESUME_TIMEOUT));
-    let listener = Listener { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
-    let service = PeerServer::new(listener).max_decoding_message_size(RECEIVE_BYTES_MAX);
+    let service =
+        PeerService { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
+    let service = PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX);
     let serving = Server::builder()
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
@@ -97,7 +98,7 @@ pub(crate) async fn serve(
 }
 
 /// The gRPC service, shared by all connections.
-struct Listener {
+struct PeerService {
     ids: Ids,
     inbound: Arc<dyn Inbound>,
     outbox: Option<Arc<Outbox>>,
@@ -107,7 +108,7 @@ struct Listener {
     warnings: Arc<WarningLimiter<(u64, u64)>>,
 }
 
-impl Listener {
+impl PeerService {
     /// Checks the metadata of a call and returns the id of the caller.
     fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let from = check(metadata, self.ids).map_err(|mismatch| {
@@ -145,7 +146,8 @@ impl Listener {
         }))
     }
 
-    /// Checks the directories of a damaged member, which calls without `Identify`.
+    /// Compares the directory ids of a damaged member. Unlike other callers, it does not call
+    /// `Identify` first.
     async fn check_directories(&self, from: u64, directories: &[wire::Directory]) -> Result<&Arc<Outbox>, Status> {
         let outbox = self.outbox.as_ref().ok_or_else(|| Status::unavailable("this member has no links"))?;
         outbox.directories().compare(from, directories).await.map_err(|error| Status::failed_precondition(error.to_string()))?;
@@ -160,7 +162,7 @@ impl Listener {
 }
 
 #[tonic::async_trait]
-impl Peer for Listener {
+impl Peer for PeerService {
     type ReplicateStream = MessageStream;
     type FetchSnapshotStream = ReceiverStream<Result<wire::SnapshotChunk, Status>>;
     type ControlStream = MessageStream;
@@ -264,9 +266,9 @@ impl Peer for Listener {
         if let Some(outbox) = &self.outbox {
             match outbox.directories().compare(from, &directories).await {
                 Ok(()) => {}
-                // The caller sees the disagreement in the response and sends no messages. This
-                // member does not act on it now, because a caller could claim any id. It detects
-                // the disagreement itself when it connects back.
+                // The caller sees the mismatch in the response and sends no messages. This member
+                // does not act on it now, because a caller could claim any id. It detects the
+                // mismatch itself when it connects back.
                 Err(CompareError::DirectoryMismatch(disagreement)) => {
                     debug!(peer = %format_args!("{from:x}"), %disagreement, "a connecting peer reports different data directory ids");
                 }
@@ -307,7 +309,7 @@ enum ReturnPath {
     None,
     /// The caller is not known as a peer yet.
     Wanted(Arc<Outbox>),
-    Open(Arc<Callee>, Outgoing),
+    Open(Arc<LinkedPeer>, Outgoing),
 }
 
 impl MessageStream {
@@ -361,7 +363,7 @@ impl Stream for MessageStream {
             if self.inbound.is_removed(self.from) {
                 return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
             }
-            // An empty batch as a sign of life. On a slow line, the response to the caller's ping
+            // The empty batch is a keep-alive. On a slow line, the response to the caller's ping
             // waits behind all data that the caller has sent.
             return Poll::Ready(Some(Ok(wire::Batch::default())));
         }
@@ -393,7 +395,6 @@ impl Stream for MessageStream {
     }
 }
 
-/// The status with which calls of a removed member are refused.
 fn removed_status(inbound: &dyn Inbound) -> Status {
     Removal { by_voter: inbound.votes() }.status()
 }
