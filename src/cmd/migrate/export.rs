@@ -49,13 +49,13 @@ impl Args {
             scratch = tempfile::tempdir_in(data_dir.ancestors().skip(1).find(|path| path.is_dir()).unwrap_or(".".as_ref()))?;
             let path = scratch.path().join("snapshot.db");
             save(context, &path).await?;
-            Export::Snapshot(path)
+            Export::Backup(path)
         } else {
             let path = one_path("migrate export", &self.args)?;
             if path.is_dir() {
                 Export::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
             } else {
-                Export::Snapshot(path)
+                Export::Backup(path)
             }
         };
         export(&from, &cluster, &data_dir).map_err(failure)?;

@@ -37,7 +37,7 @@ impl Args {
             if path.is_dir() {
                 Source::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
             } else {
-                Source::Snapshot { path, skip_hash_check: false }
+                Source::Backup { path, skip_hash_check: false }
             },
         )
     }

@@ -40,7 +40,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
-        self.target.fill(output, Source::Snapshot { path, skip_hash_check: self.skip_hash_check })
+        self.target.fill(output, Source::Backup { path, skip_hash_check: self.skip_hash_check })
     }
 }
 

@@ -93,7 +93,7 @@ impl DialError {
 
     fn unreached(url: String, error: &(dyn Error + 'static)) -> Self {
         let reason = causes(error);
-        if tls::is_refusal(error) { Self::Tls { url, reason } } else { Self::Connect { url, reason } }
+        if tls::is_rejection(error) { Self::Tls { url, reason } } else { Self::Connect { url, reason } }
     }
 }
 

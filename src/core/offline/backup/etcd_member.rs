@@ -41,7 +41,7 @@ const HEADERS: [u32; 2] = [1, 100];
 pub enum Source {
     /// A backup. With `skip_hash_check` it may also be the database file of a member, which has no
     /// SHA-256.
-    Snapshot { path: PathBuf, skip_hash_check: bool },
+    Backup { path: PathBuf, skip_hash_check: bool },
     /// The data directory of a member that does not run.
     Member(DataPaths),
 }
@@ -49,7 +49,7 @@ pub enum Source {
 impl Source {
     pub fn path(&self) -> &Path {
         match self {
-            Self::Snapshot { path, .. } => path,
+            Self::Backup { path, .. } => path,
             Self::Member(paths) => &paths.data_dir,
         }
     }
@@ -69,7 +69,7 @@ impl EtcdMember {
     /// If a server uses it, or it is damaged.
     pub(crate) fn open(source: &Source) -> Result<Self, BackupError> {
         match source {
-            Source::Snapshot { path, skip_hash_check } => {
+            Source::Backup { path, skip_hash_check } => {
                 let (database, position) = (open(path, !skip_hash_check)?, FilePosition::default());
                 Ok(Self { database, entries: Vec::new(), position })
             }

@@ -38,7 +38,7 @@ const UNFINISHED: &str = "`quorate migrate export` has not finished. Run it agai
 /// Where the data of an export comes from.
 #[derive(Clone, Debug)]
 pub enum Export {
-    Snapshot(PathBuf),
+    Backup(PathBuf),
     /// A data directory of ours that no server uses. It is not changed.
     Member(DataPaths),
 }
@@ -63,7 +63,7 @@ pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<()
 fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), BackupError> {
     let database = part.join("snap/db");
     match from {
-        Export::Snapshot(path) => {
+        Export::Backup(path) => {
             let backup = open(path, true)?;
             write_database(path, &database, cluster, |file| copy(&backup, file))?;
         }

@@ -49,7 +49,7 @@ fn of_three(root: &Path, name: &str) -> Restore {
     let initial_cluster: Vec<_> = (1..=3).map(member).collect();
     let own = initial_cluster.iter().find(|member| member.name == name).unwrap();
     Restore {
-        from: Source::Snapshot { path: root.join("snapshot.db"), skip_hash_check: false },
+        from: Source::Backup { path: root.join("snapshot.db"), skip_hash_check: false },
         to: DataPaths { data_dir: root.join(name), wal_dir: None },
         cluster: NewCluster::of(name, &own.peer_urls, &initial_cluster, "token").unwrap(),
         bump_revision: 0,
@@ -103,7 +103,7 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
     let wanted = of_three(root.path(), "m1");
     let refused = |bytes: &[u8], skip_hash_check: bool| {
         fs::write(&path, bytes).unwrap();
-        restore(&Restore { from: Source::Snapshot { path: path.clone(), skip_hash_check }, ..wanted.clone() }, &mut |_, _| {})
+        restore(&Restore { from: Source::Backup { path: path.clone(), skip_hash_check }, ..wanted.clone() }, &mut |_, _| {})
             .unwrap_err()
             .to_string()
     };
@@ -191,9 +191,9 @@ fn killed_etcd_members_move_to_quorate_and_back() {
 #[test]
 fn interrupted_export_begins_anew() {
     let root = tempfile::tempdir().unwrap();
-    let from = Export::Snapshot(snapshot(root.path()));
+    let from = Export::Backup(snapshot(root.path()));
     let (cluster, to) = (of_three(root.path(), "m1").cluster, root.path().join("etcd"));
-    export(&Export::Snapshot(root.path().join("missing")), &cluster, &to).unwrap_err();
+    export(&Export::Backup(root.path().join("missing")), &cluster, &to).unwrap_err();
     assert!(to.join("member").is_file(), "etcd cannot start on it");
     unpack(KILLED[0].0, &to.join("member.part/snap/db"));
     export(&from, &cluster, &to).unwrap();

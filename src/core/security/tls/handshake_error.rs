@@ -31,21 +31,21 @@ pub fn explain(error: &io::Error) -> String {
 struct Explained {
     text: String,
     /// One side rejected the other or its certificate, so trying again does not help.
-    is_refusal: bool,
+    is_rejection: bool,
 }
 
 /// Describes a failed handshake of a client.
 pub(crate) fn handshake_failed(error: &io::Error) -> io::Error {
     let text = format!("authentication handshake failed: {}", explain(error));
-    io::Error::new(error.kind(), Explained { text, is_refusal: is_tls_error(error) })
+    io::Error::new(error.kind(), Explained { text, is_rejection: is_tls_error(error) })
 }
 
 /// Describes a failure after the handshake. In TLS 1.3 the server verifies the client's certificate
 /// only then.
 pub(crate) fn with_explanation(error: io::Error) -> io::Error {
-    let is_refusal = is_tls_error(&error);
-    if is_refusal || error.kind() == io::ErrorKind::UnexpectedEof {
-        io::Error::new(error.kind(), Explained { text: explain(&error), is_refusal })
+    let is_rejection = is_tls_error(&error);
+    if is_rejection || error.kind() == io::ErrorKind::UnexpectedEof {
+        io::Error::new(error.kind(), Explained { text: explain(&error), is_rejection })
     } else {
         error
     }
@@ -56,10 +56,10 @@ fn is_tls_error(error: &io::Error) -> bool {
 }
 
 /// Returns whether TLS rejected the connection. Checks all causes of the error.
-pub fn is_refusal(error: &(dyn std::error::Error + 'static)) -> bool {
+pub fn is_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
     let causes = std::iter::successors(Some(error), |error| error.source());
     let mut inner = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref::<Explained>());
-    inner.any(|explained| explained.is_refusal)
+    inner.any(|explained| explained.is_rejection)
 }
 
 fn explain_tls(error: &Error) -> String {

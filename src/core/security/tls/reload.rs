@@ -218,7 +218,7 @@ mod tests {
     use std::{fs, io::Write, path::Path, time::UNIX_EPOCH};
 
     use super::{
-        super::{ExpiryKind, files::CERTIFICATE},
+        super::{expiry::ExpiryKind, files::CERTIFICATE},
         *,
     };
     use crate::security::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX};
