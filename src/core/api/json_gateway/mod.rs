@@ -20,6 +20,7 @@
 mod errors;
 mod large_responses;
 mod metadata;
+mod object_scanner;
 pub(crate) mod openapi;
 mod requests;
 mod responses;
