@@ -5,6 +5,8 @@
 //! cover the kind of a message, its sizes, and the number and order of its entries. Bytes are
 //! shared, never copied.
 
+use std::collections::BTreeSet;
+
 use quorate_proto::peer as wire;
 use raft::{
     StateRole,
@@ -291,7 +293,10 @@ fn wire_snapshot(snapshot: &Snapshot) -> wire::Snapshot {
 fn from_wire_snapshot(taken: &wire::Snapshot, message_term: u64) -> Result<Snapshot, InvalidMessage> {
     let lists = [&taken.voters, &taken.learners, &taken.voters_outgoing, &taken.learners_next];
     let fits = lists.iter().all(|list| list.len() <= MEMBERS_MAX && !list.contains(&0));
-    if !fits || taken.index == 0 || taken.term == 0 || taken.term > message_term || taken.voters.is_empty() {
+    // Each member has one role, and joint configurations are not used.
+    let members: BTreeSet<_> = taken.voters.iter().chain(&taken.learners).collect();
+    let is_simple = members.len() == lists.iter().map(|list| list.len()).sum::<usize>() && !taken.auto_leave;
+    if !fits || !is_simple || taken.index == 0 || taken.term == 0 || taken.term > message_term || taken.voters.is_empty() {
         return Err(InvalidMessage::Snapshot);
     }
     Ok(snapshot(&AppliedState {
@@ -403,6 +408,14 @@ mod tests {
         };
         assert_eq!(refused(&empty_proposal), InvalidMessage::Entries { kind: 2, entries: 0 });
         assert_eq!(refused(&|m| m.context = vec![0; 300].into()), InvalidMessage::Context(300));
+    }
+
+    #[test]
+    fn a_snapshot_with_a_joint_configuration_is_rejected() {
+        let simple = wire::Snapshot { index: 5, term: 1, voters: vec![1, 2], learners: vec![4], ..Default::default() };
+        assert!(from_wire_snapshot(&simple, 1).is_ok());
+        let joint = wire::Snapshot { voters_outgoing: vec![1, 2, 3], ..simple };
+        assert_eq!(from_wire_snapshot(&joint, 1), Err(InvalidMessage::Snapshot));
     }
 
     #[test]

@@ -12,16 +12,8 @@ use super::convert::InvalidMessage;
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
 /// A term that is at most this far above the member's own is accepted, even with a wrong clock.
 const TERMS_AHEAD_MIN: u64 = 16;
-/// The kinds of messages that are rejected if they have no term.
-const NEED_TERM: [MessageType; 7] = [
-    MessageType::MsgHeartbeat,
-    MessageType::MsgAppend,
-    MessageType::MsgAppendResponse,
-    MessageType::MsgSnapshot,
-    MessageType::MsgRequestVote,
-    MessageType::MsgRequestVoteResponse,
-    MessageType::MsgRequestPreVote,
-];
+/// Requests that members forward. They have no term, and all other messages have one.
+const WITHOUT_TERM: [MessageType; 2] = [MessageType::MsgPropose, MessageType::MsgReadIndex];
 /// How far an index may be ahead of this member's log. A leader needs years to write this many entries.
 const INDEXES_AHEAD_MAX: u64 = 1 << 40;
 
@@ -37,9 +29,13 @@ pub fn term_max(unix_millis: u64) -> u64 {
 
 /// Checks the terms and indexes of a message. The other arguments describe the receiving member.
 pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, unix_millis: u64) -> Result<(), InvalidMessage> {
-    let lacks_term = message.term == 0 && NEED_TERM.iter().any(|kind| *kind as i32 == message.r#type);
-    if lacks_term || message.term > term_max(unix_millis).max(own_term.saturating_add(TERMS_AHEAD_MIN)) {
+    let needs_term = WITHOUT_TERM.iter().all(|kind| *kind as i32 != message.r#type);
+    if needs_term != (message.term > 0) || message.term > term_max(unix_millis).max(own_term.saturating_add(TERMS_AHEAD_MIN)) {
         return Err(InvalidMessage::Term { term: message.term, own: own_term });
+    }
+    // An append names the entry before it, and every entry has a term.
+    if message.r#type == MessageType::MsgAppend as i32 && message.index > 0 && message.log_term == 0 {
+        return Err(InvalidMessage::Entry { index: message.index, term: 0 });
     }
     if message.request_snapshot > last_index {
         return Err(InvalidMessage::Index(message.request_snapshot));
@@ -131,6 +127,35 @@ mod tests {
         node.campaign();
         settle(&mut node, &log);
         assert_eq!(node.status().term, 8);
+    }
+
+    #[test]
+    fn only_forwarded_requests_have_no_term() {
+        for r#type in 2..=18 {
+            let is_valid = |term| check(&wire::Message { r#type, term, ..wire::Message::default() }, 7, 9, NOW).is_ok();
+            let is_forwarded = [2, 15].contains(&r#type);
+            assert_eq!((is_valid(0), is_valid(7)), (is_forwarded, !is_forwarded), "kind {}", r#type);
+        }
+    }
+
+    #[test]
+    fn an_append_follows_an_entry_with_a_term() {
+        let append =
+            |index, log_term| wire::Message { r#type: APPEND_KIND, term: 7, index, log_term, ..wire::Message::default() };
+        assert_eq!(check(&append(0, 0), 7, 9, NOW), Ok(()));
+        assert_eq!(check(&append(5, 1), 7, 9, NOW), Ok(()));
+        assert_eq!(check(&append(5, 0), 7, 9, NOW), Err(InvalidMessage::Entry { index: 5, term: 0 }));
+    }
+
+    #[test]
+    fn a_follower_ignores_a_request_to_transfer_leadership() {
+        let log = Arc::new(MemoryLog::default());
+        bootstrap(&*log, (1..=3).map(|id| (id, Bytes::new())).collect()).unwrap();
+        let state = recover(&*log, &AppliedState::default()).unwrap();
+        let mut node = Node::new(NodeOptions::for_tests(2), log, &state, AppliedState::default());
+        let r#type = MessageType::MsgTransferLeader as i32;
+        node.step(wire::Message { r#type, from: 1, to: 2, term: 7, ..wire::Message::default() });
+        assert_eq!(node.status().term, 1);
     }
 
     #[test]

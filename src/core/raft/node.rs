@@ -305,6 +305,10 @@ impl Node {
         if asks && self.is_removed_leader() {
             return;
         }
+        // Only a leader has a leadership to transfer.
+        if message.get_msg_type() == MessageType::MsgTransferLeader && self.raw.raft.state != StateRole::Leader {
+            return;
+        }
         // This member can't campaign now, so it ignores these messages. A leadership transfer then
         // times out. A late vote would make it leader if it has become the only voter.
         let stands = matches!(
