@@ -117,7 +117,7 @@ pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let path = || dir.display().to_string();
     let applied = applied.max(reading.log.snapshot);
     match reading.log.entries.first() {
-        Some(first) if first.index > applied + 1 => Err(EtcdLogError::Gap { path: path(), found: first.index, applied }),
+        Some(first) if first.index - 1 > applied => Err(EtcdLogError::Gap { path: path(), found: first.index, applied }),
         None if reading.log.last < applied => Err(EtcdLogError::TooShort { path: path(), last: reading.log.last, applied }),
         _ => Ok(reading.log),
     }
@@ -314,6 +314,16 @@ mod tests {
         assert_eq!((log.snapshot, log.entries.len(), log.entries[0].index), (20, 1, 21));
         // A database that has these entries already.
         assert_eq!(read(file, 21, true).unwrap().entries, []);
+    }
+
+    #[test]
+    fn highest_snapshot_index_does_not_overflow() {
+        let (mut file, mut crc) = (Vec::new(), 0);
+        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index: u64::MAX, ..Default::default() }.encode_to_vec());
+        push(&mut file, &mut crc, ENTRY, entry(1, 1, 10));
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(FIRST_FILE), file).unwrap();
+        assert_eq!(read_etcd_log(dir.path(), 0).unwrap().snapshot, u64::MAX);
     }
 
     #[test]

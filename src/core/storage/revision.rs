@@ -41,7 +41,7 @@ impl Revision {
         };
         let main = i64::from_be_bytes(key[..8].try_into().ok()?);
         let sub = i64::from_be_bytes(key[9..17].try_into().ok()?);
-        (key[8] == b'_').then_some((Self { main, sub: u32::try_from(sub).ok()? }, tombstone))
+        (key[8] == b'_' && main >= 0).then_some((Self { main, sub: u32::try_from(sub).ok()? }, tombstone))
     }
 }
 
@@ -74,6 +74,7 @@ mod tests {
             assert_eq!(Revision::from_record_key(revision.record_key(tombstone).as_ref()), Some((revision, tombstone)));
         }
         assert_eq!(Revision::from_record_key(b"short"), None);
+        assert_eq!(Revision::from_record_key(Revision::new(-1, 0).record_key(false).as_ref()), None);
     }
 
     #[test]

@@ -17,6 +17,7 @@ use super::{
     super::{
         alarm::{self, AlarmKind},
         auth::row_key,
+        mvcc::key_in,
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, META,
@@ -83,7 +84,10 @@ pub fn compact_revision(file: &Database<impl ReadAt>) -> Result<i64> {
 pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, KeyValue)> {
     let (revision, tombstone) = Revision::from_record_key(key).ok_or_else(|| damaged(KEY, key, "the key is not a revision"))?;
     let is_empty = value.is_empty();
-    let kv = KeyValue::decode(value).map_err(|_| damaged(KEY, key, "its value is not a key and its value"))?;
+    let kv = KeyValue::decode(value.clone()).ok();
+    // Most readers of a record do not decode it, and take its first field for the key.
+    let kv = kv.filter(|kv| key_in(&value) == Some(&kv.key[..]));
+    let kv = kv.ok_or_else(|| damaged(KEY, key, "its value is not a key and its value"))?;
     // etcd writes an empty record to raise the revision during a restore.
     if !tombstone && !is_empty && kv.mod_revision != revision.main {
         return Err(damaged(KEY, key, &format!("its value is of revision {}", kv.mod_revision)));
@@ -126,6 +130,9 @@ impl KeyImport {
 
     fn add(&mut self, key: &[u8], record: Bytes, rows: &mut KeyRows) -> Result<()> {
         let (revision, tombstone, kv) = parse_record(key, record.clone())?;
+        if revision <= self.last {
+            return Err(damaged(KEY, key, &format!("its revision is not above {}", self.last)));
+        }
         let version = if tombstone {
             Version::TOMBSTONE
         } else {

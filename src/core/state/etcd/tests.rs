@@ -13,7 +13,8 @@ use crate::{
 };
 use quorate_storage::{
     backend::{Backend, Durable, DurableRead, Table},
-    bbolt::{Database, measure, write},
+    bbolt::{Buckets, Database, measure, write},
+    revision::Revision,
 };
 use quorate_testing::MemoryStore;
 
@@ -61,6 +62,30 @@ fn backups_of_etcd_hash_as_etcd_said() {
         assert!(matches!(hash_kv_of_file(&file, 39), Err(EtcdFileError::Compacted { .. })));
         assert!(matches!(hash_kv_of_file(&file, 69), Err(EtcdFileError::FutureRevision { .. })));
     }
+}
+
+#[test]
+fn records_that_etcd_cannot_have_written_are_refused() {
+    let is_refused = |records: &[(i64, bool, &[u8])]| {
+        let fill = |file: &mut dyn Buckets| {
+            file.bucket(b"key")?;
+            for (main, tombstone, value) in records {
+                file.row(Revision::new(*main, 0).record_key(*tombstone).as_ref(), value)?;
+            }
+            file.bucket(b"meta")
+        };
+        let mut file = Vec::new();
+        write(&mut file, measure(fill).unwrap(), fill).unwrap();
+        let result = import(&Database::open(file.as_slice()).unwrap(), &MemoryStore::default(), &mut |_| {});
+        matches!(result, Err(EtcdFileError::Damaged { .. }))
+    };
+    // The field with the key `a`, and the field with revision 2.
+    let (key, revision) = (&b"\x0a\x01a"[..], &b"\x18\x02"[..]);
+    let put = [key, revision].concat();
+    assert!(!is_refused(&[(2, false, &put), (3, true, key)]));
+    assert!(is_refused(&[(2, false, &put), (-3, true, key)]), "a negative revision");
+    assert!(is_refused(&[(2, false, &put), (2, true, key)]), "one revision twice");
+    assert!(is_refused(&[(2, false, &[revision, key].concat())]), "the key is not the first field");
 }
 
 /// etcd → our tables → etcd's format → our tables.

@@ -123,7 +123,9 @@ impl<F: ReadAt> Database<F> {
         let at = id.saturating_mul(size);
         let mut page = Page { id, at, bytes: Vec::new() };
         if id < 2 || id >= self.meta.pages {
-            return Err(page.damaged(format!("a page refers to it, and the file has pages 2 to {}", self.meta.pages - 1)));
+            return Err(
+                page.damaged(format!("a page refers to it, and the file has pages 2 to {}", self.meta.pages.saturating_sub(1)))
+            );
         }
         page.bytes.resize(size as usize, 0);
         self.file.read_at(at, &mut page.bytes)?;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, io};
 use super::{
     BboltError, Database, Result,
     digest::{DigestWriter, verify},
-    layout::{BRANCH, PAGE_BYTES, PageHeader},
+    layout::{BRANCH, Meta, PAGE_BYTES, PageHeader},
     measure, write,
 };
 
@@ -128,6 +128,12 @@ fn one_damaged_meta_page_does_no_harm() {
         file[page * PAGE_BYTES + 40] ^= 1;
         assert!(read(&file).unwrap() == contents);
     }
+}
+
+#[test]
+fn header_without_pages_is_damage() {
+    let file = Meta { page_bytes: PAGE_BYTES as u32, root: 2, pages: 0, txid: 0 }.encode_page();
+    assert!(matches!(read(&file), Err(BboltError::Damaged { page: 2, .. })));
 }
 
 #[test]
