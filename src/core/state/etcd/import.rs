@@ -133,6 +133,10 @@ impl KeyImport {
         if revision <= self.last {
             return Err(damaged(KEY, key, &format!("its revision is not above {}", self.last)));
         }
+        // Readers of the history continue at the next sub revision.
+        if revision.sub == u32::MAX {
+            return Err(damaged(KEY, key, "its sub revision is higher than any transaction reaches"));
+        }
         let version = if tombstone {
             Version::TOMBSTONE
         } else {

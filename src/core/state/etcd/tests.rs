@@ -66,11 +66,11 @@ fn backups_of_etcd_hash_as_etcd_said() {
 
 #[test]
 fn records_that_etcd_cannot_have_written_are_refused() {
-    let is_refused = |records: &[(i64, bool, &[u8])]| {
+    let is_refused = |records: &[(i64, u32, bool, &[u8])]| {
         let fill = |file: &mut dyn Buckets| {
             file.bucket(b"key")?;
-            for (main, tombstone, value) in records {
-                file.row(Revision::new(*main, 0).record_key(*tombstone).as_ref(), value)?;
+            for (main, sub, tombstone, value) in records {
+                file.row(Revision::new(*main, *sub).record_key(*tombstone).as_ref(), value)?;
             }
             file.bucket(b"meta")
         };
@@ -82,10 +82,11 @@ fn records_that_etcd_cannot_have_written_are_refused() {
     // The field with the key `a`, and the field with revision 2.
     let (key, revision) = (&b"\x0a\x01a"[..], &b"\x18\x02"[..]);
     let put = [key, revision].concat();
-    assert!(!is_refused(&[(2, false, &put), (3, true, key)]));
-    assert!(is_refused(&[(2, false, &put), (-3, true, key)]), "a negative revision");
-    assert!(is_refused(&[(2, false, &put), (2, true, key)]), "one revision twice");
-    assert!(is_refused(&[(2, false, &[revision, key].concat())]), "the key is not the first field");
+    assert!(!is_refused(&[(2, 0, false, &put), (3, 0, true, key)]));
+    assert!(is_refused(&[(2, 0, false, &put), (-3, 0, true, key)]), "a negative revision");
+    assert!(is_refused(&[(2, 0, false, &put), (2, 0, true, key)]), "one revision twice");
+    assert!(is_refused(&[(2, u32::MAX, false, &put)]), "the highest sub revision");
+    assert!(is_refused(&[(2, 0, false, &[revision, key].concat())]), "the key is not the first field");
 }
 
 /// etcd → our tables → etcd's format → our tables.
