@@ -30,11 +30,14 @@ use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand};
 use driver::{Driver, read_recording};
 use modes::Mode;
 
+/// No response depends on the cost of password hashes.
+const CHEAP_HASHES: &str = "--bcrypt-cost=4";
+
 /// Replays the recording `NAME-SEED` against a new member.
 async fn replay(mode: Mode, name: &str, seed: i64, steps: usize) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/data/traces/{name}-{seed}.jsonl.gz"));
     let recording = read_recording(&fs::read(&file).expect("the recording is there"));
-    let cluster = Cluster::single().await;
+    let cluster = Cluster::start(1, &[CHEAP_HASHES]).await;
     let mut driver = Driver::new(seed, &cluster.members[0], Some(recording)).await;
     driver.run(mode, steps).await;
     driver.finish(&format!("{name}-{seed}"));
@@ -86,7 +89,7 @@ async fn compare_servers(mode: Mode, steps: usize) {
         let reference_command = ServerCommand::from_env("QUORATE_TEST_VS_SERVER");
         let reference_cluster = match &reference_command {
             Some(command) => Cluster::start_with(command, 1, &[]).await,
-            None => Cluster::stable(3, &[]).await,
+            None => Cluster::stable(3, &[CHEAP_HASHES]).await,
         };
         // Use a follower of the three members.
         let index = if reference_command.is_some() { 0 } else { (reference_cluster.leader().await + 1) % 3 };
@@ -97,7 +100,7 @@ async fn compare_servers(mode: Mode, steps: usize) {
         let recording = reference.finish("the other server");
 
         // The election timeout determines the minimum TTL of leases.
-        let flags: &[&str] = if reference_command.is_some() { &[] } else { &[LONG_ELECTION_TIMEOUT] };
+        let flags: &[&str] = if reference_command.is_some() { &[] } else { &[CHEAP_HASHES, LONG_ELECTION_TIMEOUT] };
         let tested_cluster = Cluster::start(1, flags).await;
         let mut tested = Driver::new(seed, &tested_cluster.members[0], Some(recording)).await;
         tested.sorts_leases = reference_command.is_none();

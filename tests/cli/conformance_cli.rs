@@ -35,7 +35,7 @@ struct Case {
 
 #[tokio::test]
 async fn etcdctl_output_matches_the_recording() {
-    let cluster = Cluster::single().await;
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
     let client = Path::new(env!("CARGO_BIN_EXE_quorate"));
     let differences = replay(client, &cluster.members[0].endpoint()).await;
     assert!(differences.is_empty(), "{} cases differ:\n{}", differences.len(), differences.join("\n"));

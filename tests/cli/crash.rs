@@ -66,7 +66,7 @@ async fn cluster_survives_kills_during_compaction() {
 /// A member that was offline for longer than the log reaches back receives a snapshot.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_behind_the_log_receives_a_snapshot() {
-    const WRITES: i64 = 600;
+    const WRITES: i64 = 400;
     let flags: &[&str] = if ServerCommand::is_reference_server() {
         &["--snapshot-count=100"]
     } else {

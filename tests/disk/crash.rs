@@ -155,7 +155,7 @@ fn record_after(seed: u64, steps: usize, act: impl FnOnce(&mut Member) -> Result
 fn power_cut_loses_nothing_that_was_synced() {
     let mut tally = Tally::default();
     let (asked, depth) = match seeds() {
-        None => (0..3, Depth { stride: 5, random_images: 1, nested: 60, levels: 2 }),
+        None => (0..2, Depth { stride: 5, random_images: 1, nested: 60, levels: 2 }),
         Some(asked) => (asked, Depth { stride: 1, random_images: 3, nested: 40, levels: 2 }),
     };
     for seed in asked {

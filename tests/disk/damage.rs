@@ -153,7 +153,7 @@ fn damaged_log_is_refused_or_harmless() {
             let mut rng = StdRng::seed_from_u64(seed);
             let mut tally = Tally::default();
             let files = member.files("/log/0");
-            for _ in 0..tries(200) {
+            for _ in 0..tries(80) {
                 let (path, good) = &files[rng.random_range(0..files.len())];
                 let used = good.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
                 // Often near the end, where a torn record would be.

@@ -48,7 +48,8 @@ impl Image {
         self.dirs.iter().for_each(|dir| std::fs::create_dir(root.join(dir)).unwrap());
         for (path, bytes) in &self.files {
             // Zeros at the end are left as a hole in the file.
-            let used = bytes.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
+            let last = bytes.chunks(SECTOR_BYTES).rposition(|sector| *sector != [0; SECTOR_BYTES][..sector.len()]);
+            let used = last.map_or(0, |sector| bytes.len().min((sector + 1) * SECTOR_BYTES));
             let path = root.join(path);
             std::fs::write(&path, &bytes[..used]).unwrap();
             std::fs::OpenOptions::new().write(true).open(&path).unwrap().set_len(bytes.len() as u64).unwrap();
