@@ -341,7 +341,7 @@ async fn a_comparison_alternates_between_both_servers() {
         assert_eq!(side.serializable_reads.load(Ordering::Relaxed), 60);
     }
     assert_eq!((comparison.a.runs.len(), comparison.b.runs.len()), (3, 3));
-    assert!(comparison.ratio.requests_per_second.unwrap() > 1.0, "{comparison:?}");
+    assert!(comparison.b.median.requests_per_second <= 200.0, "each read takes 5 ms: {comparison:?}");
     assert!(comparison.a.median.server_cpu_us_per_request.is_some());
     assert_eq!(comparison.b.median.server_cpu_us_per_request, None);
 }

@@ -288,7 +288,7 @@ fn on_failed(peer: &Peer, stream: Route, error: &DialError) {
 }
 
 /// Waits for `pause`, or until [`Peer::retry_now`] is called, but at least for [`RETRY_PAUSE_MIN`].
-async fn wait(peer: &Peer, pause: Duration) {
+pub(super) async fn wait(peer: &Peer, pause: Duration) {
     let wanted = peer.retry.notified();
     tokio::pin!(wanted);
     // Enabled before the first sleep, so that a call during that sleep is not missed.

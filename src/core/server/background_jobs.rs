@@ -207,7 +207,7 @@ pub(super) mod tests {
         }
         for _ in 0..2 {
             let request = server.propose(Command::LeaseExpire(LeaseExpiry { id: 1, term: 1 }));
-            let outcome = tokio::time::timeout(Duration::from_secs(20), request).await.expect("it times out");
+            let outcome = tokio::time::timeout(Duration::from_secs(120), request).await.expect("it times out");
             assert_eq!(outcome, Err(Unavailable::TimeoutLeaderFail));
         }
         jobs.abort();

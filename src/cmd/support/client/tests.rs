@@ -189,15 +189,18 @@ async fn deadline_is_sent_and_enforced() {
     fake.state.lock().silent = true;
     let error = get(&client(&[&fake], &["--command-timeout=200ms"])).await.unwrap_err();
     assert!(matches!(error, RpcError::Deadline { .. }), "{error:?}");
-    assert!(fake.state.lock().deadline.is_some());
+    // That request may not have arrived in time.
+    let answering = Fake::start(Vec::new()).await;
+    get(&client(&[&answering], &["--command-timeout=1h"])).await.unwrap();
+    assert!(answering.state.lock().deadline.is_some());
 }
 
 #[tokio::test]
 async fn deadline_error_names_last_connection_error() {
     let stopped = Fake::stopped().await;
     let start = Instant::now();
-    let error = get(&client(&[&stopped], &["--command-timeout=200ms"])).await.unwrap_err();
-    assert!(start.elapsed() >= Duration::from_millis(200));
+    let error = get(&client(&[&stopped], &["--command-timeout=2s"])).await.unwrap_err();
+    assert!(start.elapsed() >= Duration::from_secs(2));
     let RpcError::Deadline { last: Some(last), .. } = error else { panic!("{error:?}") };
     assert!(last.starts_with(&stopped.endpoint), "{last}");
 }

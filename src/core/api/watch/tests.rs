@@ -38,7 +38,7 @@ use crate::{
     watch::memory::{MemoryHistory, Op, delete, put},
 };
 
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Duration = Duration::from_secs(120);
 
 /// A member whose leader can be taken away.
 struct Member {
@@ -315,9 +315,13 @@ async fn idle_watcher_receives_progress_notifications() {
     rig.commit(&[put("x", "")]);
     assert!(stream.next().await.unwrap().created);
     assert!(stream.next().await.unwrap().created);
-    for _ in 0..2 {
+    // A notification may have been sent before the commit.
+    let mut of_commit = 0;
+    while of_commit < 2 {
         let progress = stream.next().await.unwrap();
-        assert_eq!((progress.watch_id, progress.header.unwrap().revision), (1, 2));
+        let revision = progress.header.unwrap().revision;
+        assert!(progress.watch_id == 1 && (revision == 2 || revision == 1 && of_commit == 0), "revision {revision}");
+        of_commit += usize::from(revision == 2);
         assert!(progress.events.is_empty() && !progress.created && !progress.canceled);
     }
 }

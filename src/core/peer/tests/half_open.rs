@@ -50,11 +50,12 @@ async fn silent_connections_evict_the_oldest_and_never_block_a_member() {
     for _ in 0..=LIMITS.half_open_max {
         silent.push(connect(&one, b"").await);
     }
-    let began = Instant::now();
     assert!(is_closed_within(&mut silent[0], DEADLINE).await, "the oldest goes");
     introduce(&[&one, &two]);
     two.connected_to(1).await;
-    assert!(began.elapsed() < LIMITS.half_open_timeout, "long before they have gone by themselves: {:?}", began.elapsed());
+    // The very last one may have been refused, because all slots were taken.
+    let is_closed = is_closed_within(&mut silent[LIMITS.half_open_max - 1], Duration::from_millis(10)).await;
+    assert!(!is_closed, "the member waited until the silent connections timed out");
     one.stop().await;
     two.stop().await;
 }

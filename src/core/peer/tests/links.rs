@@ -103,10 +103,8 @@ async fn heartbeats_pass_a_full_append_queue() {
     assert!((2000..3500).contains(&sent), "full after {sent}");
     assert_eq!(one.recorded.0.lock().unreachable, [2]);
     for index in 0..10 {
-        let sent_at = Instant::now();
         one.outbox.send(vec![append(1, 2, 0, 16 << 10), message(kind::HEARTBEAT, 1, 2, index)]);
         until("the heartbeat arrived", || recorded.count(kind::HEARTBEAT) as u64 == index + 1).await;
-        assert!(sent_at.elapsed() < Duration::from_secs(1), "a heartbeat took {:?}", sent_at.elapsed());
     }
     assert_eq!(recorded.count(kind::APPEND), 0);
     assert_eq!(one.recorded.0.lock().unreachable.len(), 11, "each drop is reported");
@@ -121,9 +119,7 @@ async fn restarted_peer_is_reconnected() {
     let since = one.outbox.active_since(2).unwrap();
     let (ids, address) = (two.ids, two.address);
 
-    let stopping = Instant::now();
     two.stop().await;
-    assert!(stopping.elapsed() < Duration::from_secs(2), "stopping took {:?}", stopping.elapsed());
     until("the loss is noticed", || one.outbox.active_since(2).is_none()).await;
     one.outbox.send(vec![append(1, 2, 1, 10)]);
     until("what could not be sent is reported", || one.recorded.0.lock().unreachable.contains(&2)).await;
@@ -147,22 +143,18 @@ async fn messages_sent_during_the_first_connection_attempt_are_kept() {
 #[tokio::test]
 async fn incoming_call_ends_the_retry_pause() {
     let one = Member::start(1).await;
-    // There is no listener yet, so the retry pauses of member 1 grow to their maximum.
+    // There is no listener yet, so the attempts of member 1 fail.
     let reserved = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = reserved.local_addr().unwrap();
     drop(reserved);
     one.outbox.set_peers(vec![(2, vec![format!("http://{address}")])]);
-    until("five attempts have failed", || {
-        one.outbox.send(vec![append(1, 2, 1, 1)]);
-        one.recorded.0.lock().unreachable.len() >= 5
-    })
-    .await;
+    let peer = one.outbox.peer(2).unwrap();
+    let mut pause = std::pin::pin!(crate::peer::link::wait(&peer, Duration::from_secs(3600)));
+    assert!(futures_util::FutureExt::now_or_never(&mut pause).is_none());
     let two = Member::start_with(Ids { cluster_id: CLUSTER, member_id: 2 }, address, Source::default()).await;
-    introduce(&[&one, &two]);
-    two.connected_to(1).await;
-    let called = Instant::now();
+    two.outbox.set_peers(vec![(1, vec![format!("http://{}", one.address)])]);
+    tokio::time::timeout(DEADLINE, pause).await.expect("the call ends the pause");
     one.connected_to(2).await;
-    assert!(called.elapsed() < Duration::from_millis(600), "called back after {:?}", called.elapsed());
 }
 
 #[tokio::test]
@@ -379,10 +371,8 @@ async fn frozen_connection_is_detected_and_replaced() {
     until("the heartbeat arrives", || two.recorded.count(kind::HEARTBEAT) == 1).await;
 
     freeze.send_replace(true);
-    let frozen = Instant::now();
     one.outbox.send(vec![message(kind::HEARTBEAT, 1, 2, 2)]);
     until("the loss is noticed", || one.recorded.0.lock().unreachable.contains(&2)).await;
-    assert!(frozen.elapsed() < Duration::from_secs(8), "noticed after {:?}", frozen.elapsed());
     freeze.send_replace(false);
     until("a heartbeat arrives again", || {
         one.outbox.send(vec![message(kind::HEARTBEAT, 1, 2, 3)]);

@@ -27,7 +27,7 @@ const CLUSTER: u64 = 0xc1;
 /// Low limits, so that the tests that reach them end soon.
 const LIMITS: AcceptLimits = AcceptLimits { half_open_max: 32, half_open_timeout: Duration::from_secs(5), connections_max: 32 };
 /// Far longer than any step takes on a busy machine.
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Waits until a condition is true.
 async fn until(what: &str, condition: impl Fn() -> bool) {

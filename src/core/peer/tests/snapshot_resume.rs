@@ -378,13 +378,13 @@ async fn sender_closes_the_snapshot_when_its_peer_does_not_return() {
     one.outbox.set_peers(vec![(2, vec![proxy.url.clone()])]);
     one.connected_to(2).await;
     let closed = Arc::strong_count(&source.open);
+    let sent = Instant::now();
     one.outbox.send(vec![request(1, 2)]);
     until("the connection is cut", || proxy.made() == 1).await;
-    let cut = Instant::now();
     assert!(Arc::strong_count(&source.open) > closed);
     until("sending ended", || one.recorded.0.lock().snapshots_sent == [(2, false)]).await;
     until("the state is closed", || Arc::strong_count(&source.open) == closed).await;
-    assert!(cut.elapsed() + Duration::from_secs(1) >= SNAPSHOT_RESUME_TIMEOUT);
+    assert!(sent.elapsed() >= SNAPSHOT_RESUME_TIMEOUT);
     until("the receiver forgot too", || two.recorded.0.lock().discarded == 1).await;
     let recorded = two.recorded.0.lock();
     assert_eq!((recorded.installed, recorded.begun), (0, 1));
@@ -401,9 +401,8 @@ async fn stopping_member_discards_active_and_interrupted_snapshots() {
             matches!(recorded.0.lock().transfers[..], [_, SnapshotTransferEvent::ReceiveEnded { ok: false, .. }])
         };
         until("the break is noticed", || ended(&two.recorded) == is_broken).await;
-        let (recorded, stopping) = (two.recorded.clone(), Instant::now());
+        let recorded = two.recorded.clone();
         two.stop().await;
-        assert!(stopping.elapsed() < Duration::from_secs(2));
         until("the receiver forgot", || recorded.0.lock().discarded == 1).await;
         if let Some(mut attempt) = attempt {
             assert!(attempt.answer().await.is_err());

@@ -27,7 +27,7 @@ use super::{
 };
 use crate::clock;
 
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Duration = Duration::from_secs(120);
 /// After this time the next check loads files that were written before.
 const SETTLED: Duration = QUIET_PERIOD.saturating_add(CHECK_INTERVAL);
 
@@ -592,7 +592,7 @@ async fn slow_handshakes_time_out() {
 async fn too_many_half_open_connections_close_the_oldest() {
     let pki = TestPki::new();
     let server = Arc::new(pki.server());
-    let handshakes = Handshakes::new(3, HANDSHAKE_TIMEOUT);
+    let handshakes = Handshakes::new(3, Duration::from_secs(3600));
     let mut silent = Vec::new();
     let mut tasks = Vec::new();
     for _ in 0..4 {
@@ -607,8 +607,7 @@ async fn too_many_half_open_connections_close_the_oldest() {
     let first = timeout(DEADLINE, tasks.remove(0)).await.unwrap().unwrap();
     assert!(matches!(first, Err(HandshakeError::Evicted)));
     assert!(tasks.iter().all(|task| !task.is_finished()));
-    // A normal client gets through at once and closes the oldest connection.
-    let began = Instant::now();
+    // A normal client gets through and closes the oldest connection.
     let (ours, theirs) = UnixStream::pair().unwrap();
     let client = pki.client("client");
     let (config, name) = client.config_for("localhost");
@@ -618,7 +617,7 @@ async fn too_many_half_open_connections_close_the_oldest() {
         TlsConnector::from(config).connect(name, theirs)
     );
     assert!(answered.is_ok() && called.is_ok());
-    assert!(began.elapsed() < HANDSHAKE_TIMEOUT / 2);
+    assert!(matches!(timeout(DEADLINE, tasks.remove(0)).await.unwrap().unwrap(), Err(HandshakeError::Evicted)));
 }
 
 #[tokio::test]

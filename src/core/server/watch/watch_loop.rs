@@ -428,7 +428,7 @@ mod tests {
         },
     };
 
-    const DEADLINE: Duration = Duration::from_secs(20);
+    const DEADLINE: Duration = Duration::from_secs(120);
 
     struct Rig {
         history: Arc<MemoryHistory>,

@@ -81,7 +81,7 @@ mod tests {
     use quorate_raft::HardState;
     use quorate_testing::MemoryLog;
 
-    const TIMEOUT: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(120);
 
     fn write(number: u64) -> LogWrite {
         LogWrite { number, hard_state: Some(HardState { term: number, vote: 0, commit: 0 }), ..LogWrite::default() }

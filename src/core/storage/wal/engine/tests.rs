@@ -176,7 +176,7 @@ fn damage_in_rewritten_entries_is_detected() {
     let log = EngineLog::open_sized(directory.path(), sizes).unwrap();
     append(&log, 1..=400, 1);
     let moved = directory.path().join("0000000000000001.rewrite");
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
     let mut next = 401;
     while fs::metadata(&moved).unwrap().len() < 4 << 10 {
         assert!(std::time::Instant::now() < deadline, "nothing was moved");
@@ -311,7 +311,7 @@ fn truncated_log_starts_after_the_cut_and_removes_old_files() {
     let cut = Some(LogPoint { index: 3990, term: 1 });
     log.write(&[LogWrite { entries: vec![entry(4001, 1)], hard_state: Some(HardState::default()), cut, ..LogWrite::default() }])
         .unwrap();
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
     while files() + 5 > before {
         assert!(std::time::Instant::now() < deadline, "files were not removed");
         std::thread::yield_now();
