@@ -9,10 +9,12 @@ pub use crate::{
         grpc::{
             credentials::RequestCredentials,
             error::{ApiError, PREFIX_QUOTA_EXCEEDED},
-            header::{HeaderFacts, at as header_at},
-            raw_codec::RawMessage,
         },
-        kv::{compact, delete_range, put, range::range, txn},
+        kv::{
+            range::local_range,
+            txn::local_txn,
+            writes::{compact, delete_range, put},
+        },
         lease::LeaseService,
         watch::{message::WatchMessage, spec},
     },

@@ -116,7 +116,7 @@ fn password_of(hashed: &str) -> String {
 /// Returns the users, roles and tokens that a member knows.
 pub(crate) fn users_seen(member: &Member) -> Option<ObservedUsers> {
     let server = &member.process.as_ref()?.assembly.server;
-    let store = server.state().auth.read();
+    let store = server.state.auth.read();
     let user = |user: &quorate_state::auth::User| {
         let password = simulated_password(user.password_hash()).unwrap_or_default().to_owned();
         (user.name().to_owned(), (password, user.roles().iter().cloned().collect::<BTreeSet<_>>()))
@@ -129,7 +129,7 @@ pub(crate) fn users_seen(member: &Member) -> Option<ObservedUsers> {
     let token = |token: &quorate_state::auth::Token| (token.index, Token { user: token.user.clone(), renewed: token.renewed });
     Some(ObservedUsers {
         member: member.id,
-        applied: server.progress().index(),
+        applied: server.progress.index(),
         enabled: store.is_enabled(),
         revision: store.revision(),
         users: store.users().map(user).collect(),

@@ -8,7 +8,9 @@ use quorate_proto::etcdserverpb::{self as wire, auth_server::Auth};
 use tonic::{Code, Request, Response, Status, metadata::MetadataMap};
 
 use super::planted::{Bug, RequestBugs};
-use quorate_core::parts::{ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle, range};
+use quorate_core::parts::{
+    ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle, local_range,
+};
 use quorate_verify::{
     history::{Answer, Call, Outcome},
     users::{AuthAnswer, AuthCall, AuthResult},
@@ -45,7 +47,7 @@ impl Services {
             Err(status) => return outcome(&status),
         }
         let answer = match call {
-            Call::Range(request) => range(server, credentials, request).await.map(|reply| Answer::Range(reencode(&reply))),
+            Call::Range(request) => local_range(server, credentials, request).await.map(|reply| Answer::Range(reencode(&reply))),
             Call::Put(request) => {
                 quorate_core::parts::put(server, credentials, request).await.map(|reply| Answer::Put(reencode(&reply)))
             }
@@ -53,7 +55,7 @@ impl Services {
                 .await
                 .map(|reply| Answer::DeleteRange(reencode(&reply))),
             Call::Txn(request) => {
-                quorate_core::parts::txn(server, credentials, request).await.map(|reply| Answer::Txn(reencode(&reply)))
+                quorate_core::parts::local_txn(server, credentials, request).await.map(|reply| Answer::Txn(reencode(&reply)))
             }
             Call::Compact(request) => quorate_core::parts::compact(server, credentials, request).await.map(Answer::Compact),
             Call::LeaseGrant(request) => lease.grant(&credentials, request).await.map(Answer::LeaseGrant),

@@ -78,7 +78,7 @@ impl Configurations {
                 "after the change at {entry} member {id:x} has the configuration {configuration:?}, and member {by:x} has {known:?}"
             ));
         }
-        let members = process.assembly.server.state().members.read();
+        let members = process.assembly.server.state.members.read();
         let ids = |is_learner| members.iter().filter(|member| member.is_learner == is_learner).map(|member| member.id).collect();
         let listed = Configuration { voters: ids(false), learners: ids(true), ..Configuration::default() };
         if listed != configuration {
@@ -93,8 +93,8 @@ impl Configurations {
     /// Returns whether a member leads without a vote. A leader that was just removed may do so
     /// until it stops.
     pub(crate) fn leads_without_vote(id: u64, process: &Process) -> bool {
-        let leads = process.assembly.server.node().status().role == Role::Leader;
-        let members = process.assembly.server.state().members.read();
+        let leads = process.assembly.server.node.status().role == Role::Leader;
+        let members = process.assembly.server.state.members.read();
         leads && !members.is_removed(id) && members.get(id).is_none_or(|member| member.is_learner)
     }
 }

@@ -454,8 +454,8 @@ impl Process {
     pub(crate) fn apply(&mut self) -> Result<bool, String> {
         let installed = self.apply_bugs.step(self.bug, &mut self.assembly).map_err(|fault| fault.to_string())?;
         if installed {
-            self.revision_checked = self.assembly.server.store().current_revision();
-            self.applied_checked = self.assembly.server.progress().index();
+            self.revision_checked = self.assembly.server.state.store.current_revision();
+            self.applied_checked = self.assembly.server.progress.index();
         }
         Ok(installed)
     }
@@ -463,7 +463,7 @@ impl Process {
     /// Runs the woken tasks.
     pub(crate) fn run_tasks(&mut self) {
         if self.bug == Some(Bug::TokensNotRenewed) {
-            self.assembly.server.auth().token_expiry.take_due();
+            self.assembly.server.auth.token_expiry.take_due();
         }
         self.pool.run();
     }
@@ -499,7 +499,7 @@ impl Process {
                 if flusher.defragment_step(STEP_BYTES).map_err(text)? {
                     flusher.signal.now();
                 }
-                planted::damage_history(self.bug, self.assembly.server.store()).map_err(text)?;
+                planted::damage_history(self.bug, &self.assembly.server.state.store).map_err(text)?;
                 self.flushing = flusher.begin(&self.on_disk).map_err(text)?.map(|flushing| (flushing, false));
             }
             Some((flushing, false)) => {

@@ -42,7 +42,7 @@ impl Recorder {
     pub(crate) fn check_member(&mut self, member: &mut Member, now: Nanos) {
         let id = member.id;
         let Some(process) = &mut member.process else { return };
-        let status = process.assembly.server.node().status();
+        let status = process.assembly.server.node.status();
         if status.role == Role::Leader {
             let leaders = self.leaders.len();
             let first = *self.leaders.entry(status.term).or_insert(id);
@@ -51,17 +51,17 @@ impl Recorder {
                 self.findings.push(format!("members {first} and {id} both led in term {}", status.term));
             }
         }
-        let applied = process.assembly.server.progress().index();
+        let applied = process.assembly.server.progress.index();
         if applied > process.applied_checked {
             self.check_entries(&*member.disk, id, process.applied_checked + 1, applied, now);
             process.applied_checked = applied;
-            self.last_applied = self.last_applied.max((applied, process.assembly.server.progress().term()));
+            self.last_applied = self.last_applied.max((applied, process.assembly.server.progress.term()));
         }
         self.findings.extend(self.configurations.check(id, process));
         if Configurations::leads_without_vote(id, process) {
             self.findings.push(format!("member {id:x} leads in term {}, and has no vote", status.term));
         }
-        let store = process.assembly.server.store();
+        let store = &process.assembly.server.state.store;
         let current = store.current_revision();
         if current <= process.revision_checked {
             return;
@@ -122,7 +122,7 @@ impl Recorder {
         for member in members {
             for entry in member.disk.log_entries() {
                 let fact = (entry.term, crc32c::crc32c(&entry.data));
-                let applied = member.process.as_ref().map_or(0, |process| process.assembly.server.progress().index());
+                let applied = member.process.as_ref().map_or(0, |process| process.assembly.server.progress.index());
                 if entry.index <= applied && self.decided.get(&entry.index).is_some_and(|decided| *decided != fact) {
                     self.findings
                         .push(format!("the log of member {} has another entry {} than was applied", member.id, entry.index));

@@ -100,10 +100,10 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
         "data-dir" = %server.data_dir.display(),
         "starting the server"
     );
-    let stop = startup::Stop::new();
+    let stop = startup::CancellationToken::new();
     let signalled = signals::watch(stop.clone())?;
     match startup::run(server, stop, startup::Hooks { ready: super::support::notify::notify_ready, set_log_level }) {
-        Err(startup::ServeError::Damaged(reason)) if !signalled.is_stopped() => {
+        Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {
             anyhow::bail!("{reason}; start this member again to repair it ({})", restart::restart())
         }
         ended => Ok(ended?),

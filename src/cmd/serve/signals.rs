@@ -7,7 +7,7 @@ use tokio::{
     signal::unix::{SignalKind, signal},
 };
 
-use quorate_core::startup::Stop;
+use quorate_core::startup::CancellationToken;
 
 /// By the convention of shells, a process ended by a signal exits with this plus the signal's number.
 const SIGNAL_EXIT_BASE: i32 = 128;
@@ -17,8 +17,8 @@ const SIGNAL_EXIT_BASE: i32 = 128;
 ///
 /// # Errors
 /// No threads or file descriptors are left.
-pub(crate) fn watch(stop: Stop) -> io::Result<Stop> {
-    let signalled = Stop::new();
+pub(crate) fn watch(stop: CancellationToken) -> io::Result<CancellationToken> {
+    let signalled = CancellationToken::new();
     let on_signal = signalled.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let (mut terminate, mut interrupt) = {
@@ -35,8 +35,8 @@ pub(crate) fn watch(stop: Stop) -> io::Result<Stop> {
             };
             let (_, name) = next().await;
             tracing::info!(signal = name, "stopping on a signal");
-            on_signal.stop();
-            stop.stop();
+            on_signal.cancel();
+            stop.cancel();
             let (kind, name) = next().await;
             tracing::warn!(signal = name, "received a second signal; exiting immediately");
             #[expect(clippy::exit, reason = "who asks twice wants no tidy end")]

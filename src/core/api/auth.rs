@@ -21,17 +21,14 @@ use tonic::{Request, Response, Status};
 
 use super::grpc::{
     audited,
-    credentials::RequestCredentials,
-    error::unexpected_reply,
-    header,
-    metadata::{accept_request, check_metadata},
+    credentials::{RequestCredentials, accept_request, check_metadata},
+    error::{ApiError, unexpected_reply},
 };
-use crate::api::grpc::error::ApiError;
 use crate::{
-    security::audit::Change,
+    security::{audit::Change, users::passwords::Passwords},
     server::{
         ServerHandle,
-        login::{IssuedToken, Login},
+        login::{IssuedToken, Login, LoginError, authenticate, hash_password},
     },
 };
 use quorate_state::{
@@ -53,9 +50,11 @@ impl AuthService {
 
     /// Replicates a change and returns the response header.
     async fn change(&self, credentials: &RequestCredentials, command: AuthCommand) -> Result<Option<ResponseHeader>, Status> {
-        let check = async |_: &AuthCommand| credentials.caller(&self.server).await;
-        match audited::propose(&self.server, credentials, command, check, Command::Auth).await?.map_err(ApiError::from)? {
-            Reply::UsersChanged { revision, .. } => Ok(header::at(&self.server, revision)),
+        let command = Command::Auth(command);
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, credentials, change, credentials.caller(&self.server)).await?;
+        match audited::propose(&self.server, credentials, caller, command).await? {
+            Reply::UsersChanged { revision, .. } => Ok(self.server.header_at(revision)),
             reply => Err(unexpected_reply(&reply)),
         }
     }
@@ -70,11 +69,11 @@ impl AuthService {
     ) -> Result<(Option<ResponseHeader>, T), Status> {
         let caller = credentials.caller(&self.server).await?;
         self.server.linearizable().await?;
-        let store = self.server.state().auth.read();
+        let store = self.server.state.auth.read();
         check(&store, &caller.author).map_err(ApiError::from)?;
         let found = read(&store).map_err(ApiError::from)?;
         drop(store);
-        Ok((header::at(&self.server, 0), found))
+        Ok((self.server.header_at(0), found))
     }
 
     /// Hashes a password for a request that changes users.
@@ -88,9 +87,9 @@ impl AuthService {
         change: impl FnOnce() -> Change,
     ) -> Result<String, Status> {
         let hash = async {
-            self.server.auth().check_password(password)?;
+            Passwords::check_length(password).map_err(LoginError::from)?;
             credentials.require_root(&self.server).await?;
-            Ok(BASE64_STANDARD.encode(self.server.hash_password(password).await?))
+            Ok(BASE64_STANDARD.encode(hash_password(&self.server, password).await?))
         };
         audited::check(&self.server, credentials, change, hash).await
     }
@@ -122,12 +121,12 @@ impl auth_server::Auth for AuthService {
         let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
         let AuthenticateRequest { name, password } = request.into_inner();
         let caller = async { Ok(credentials.anonymous_caller(&self.server)) };
-        let change = self.server.auth().audit().map(|_| Change::login(&name)).unwrap_or_default();
+        let change = self.server.auth.audit().map(|_| Change::login(&name)).unwrap_or_default();
         let (server, login) = (self.server.clone(), Login { name, password, source: credentials.source() });
-        let logging_in = async move { server.authenticate(login).await.map_err(Status::from) };
+        let logging_in = async move { authenticate(&server, login).await.map_err(Status::from) };
         let IssuedToken { token, revision } =
             audited::run(&self.server, &credentials, || change.clone(), caller, logging_in).await?;
-        Ok(Response::new(AuthenticateResponse { header: header::at(&self.server, revision), token }))
+        Ok(Response::new(AuthenticateResponse { header: self.server.header_at(revision), token }))
     }
 
     async fn user_add(&self, request: Request<AuthUserAddRequest>) -> Result<Response<AuthUserAddResponse>, Status> {
@@ -167,7 +166,8 @@ impl auth_server::Auth for AuthService {
         request: Request<AuthUserChangePasswordRequest>,
     ) -> Result<Response<AuthUserChangePasswordResponse>, Status> {
         let (credentials, mut request) = accept_request(&self.server, request)?;
-        // Without a password, the request contains its hash. Source: etcd 3.7.
+        // Without a password, the request contains its hash. Source: etcd 3.7,
+        // `server/etcdserver/v3_server.go`.
         if !request.password.is_empty() {
             let change = || Change::user_change_password(&request.name);
             request.hashed_password = self.hash_new_password(&credentials, &request.password, change).await?;

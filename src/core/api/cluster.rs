@@ -6,18 +6,25 @@ use quorate_proto::{
     etcdserverpb::{
         Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
         MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest, MemberUpdateResponse,
-        ResponseHeader, cluster_server,
+        cluster_server,
     },
     metadata::WAS_REMOVED,
     peer::PromoteVerdict,
 };
 use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
 
-use super::grpc::{audited, credentials::RequestCredentials, error::ApiError, header, metadata::accept_request};
+use super::grpc::{
+    audited,
+    credentials::{RequestCredentials, accept_request},
+    error::ApiError,
+};
 use crate::{
     peer::LeaderLink,
     security::audit::Change,
-    server::{ChangeError, ServerHandle, Unavailable},
+    server::{
+        ChangeError, ServerHandle, Unavailable,
+        members::changes::{add_member, promote_member_here, remove_member},
+    },
 };
 use quorate_state::{
     apply::Command,
@@ -44,29 +51,27 @@ impl ClusterService {
         self.server.members().into_iter().map(to_wire).collect()
     }
 
-    /// Header for responses about members. They have no revision.
-    fn header(&self) -> ResponseHeader {
-        header::without_revision(&self.server)
-    }
-
     /// Adds a member.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "Permission denied" unless the caller is root, "given member URLs are invalid", "Peer URLs
+    /// already exists", "member ID already exist", "too many learner members", "not enough started
+    /// members", "unhealthy cluster", or a timeout.
     pub async fn add(&self, credentials: &RequestCredentials, request: MemberAddRequest) -> Result<MemberAddResponse, Status> {
         let change = || Change::of("member add", request.peer_ur_ls.join(","));
         let check = async { check_peer_urls(&request.peer_ur_ls).ok_or_else(|| ApiError::InvalidMemberUrls.into()) };
         let urls = audited::check(&self.server, credentials, change, check).await?;
         let (server, is_learner) = (self.server.clone(), request.is_learner);
-        let adding = async move { server.add_member(urls, is_learner).await.map_err(Status::from) };
+        let adding = async move { add_member(&server, urls, is_learner).await.map_err(Status::from) };
         let member = audited::run(&self.server, credentials, change, credentials.require_root(&self.server), adding).await?;
-        Ok(MemberAddResponse { header: Some(self.header()), member: Some(to_wire(member)), members: self.members() })
+        Ok(MemberAddResponse { header: Some(self.server.header()), member: Some(to_wire(member)), members: self.members() })
     }
 
     /// Removes a member.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "Permission denied" unless the caller is root, "member not found", "not enough started
+    /// members", "unhealthy cluster", or a timeout.
     pub async fn remove(
         &self,
         credentials: &RequestCredentials,
@@ -75,12 +80,12 @@ impl ClusterService {
         let MemberRemoveRequest { id } = request;
         let change = || Change::of("member remove", format!("{id:x}"));
         let server = self.server.clone();
-        let removing = async move { server.remove_member(id).await.map_err(Status::from) };
+        let removing = async move { remove_member(&server, id).await.map_err(Status::from) };
         audited::run(&self.server, credentials, change, credentials.require_root(&self.server), removing).await?;
         let mut members = self.members();
-        // This member may have been removed and stop before it applies that.
+        // If this member was the one removed, it may stop before its own list shows that.
         members.retain(|member| member.id != id);
-        Ok(MemberRemoveResponse { header: Some(self.header()), members })
+        Ok(MemberRemoveResponse { header: Some(self.server.header()), members })
     }
 
     /// Promotes a learner to a voting member.
@@ -89,7 +94,8 @@ impl ClusterService {
     /// it decides or the request times out.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "Permission denied" unless the caller is root, "member not found", "can only promote a
+    /// learner member" if it is a voter or is behind, "not enough started members", or a timeout.
     pub async fn promote(
         &self,
         credentials: &RequestCredentials,
@@ -99,22 +105,22 @@ impl ClusterService {
         let change = || Change::of("member promote", format!("{id:x}"));
         let service = self.clone();
         let promoting = async move {
-            let limit = service.server.limits().request_timeout;
-            let promoted = service.server.clock().timeout(limit, service.promote_at_leader(id)).await;
+            let limit = service.server.limits.request_timeout;
+            let promoted = service.server.clock.timeout(limit, service.promote_at_leader(id)).await;
             promoted.unwrap_or(Err(ChangeError::Unavailable(Unavailable::Timeout))).map_err(Status::from)
         };
         audited::run(&self.server, credentials, change, credentials.require_root(&self.server), promoting).await?;
-        Ok(MemberPromoteResponse { header: Some(self.header()), members: self.members() })
+        Ok(MemberPromoteResponse { header: Some(self.server.header()), members: self.members() })
     }
 
     async fn promote_at_leader(&self, id: u64) -> Result<(), ChangeError> {
         loop {
-            match self.server.promote_member_here(id).await {
+            match promote_member_here(&self.server, id).await {
                 Err(ChangeError::NotLeader) => {}
                 verdict => return verdict,
             }
-            let leader = self.server.node().status().leader;
-            if leader != 0 && leader != self.server.identity().member_id {
+            let leader = self.server.node.status().leader;
+            if leader != 0 && leader != self.server.identity.member_id {
                 match self.leader.promote_member(leader, id).await {
                     Ok(PromoteVerdict::Promoted) => {
                         // The member list in the response must contain the promotion.
@@ -129,7 +135,7 @@ impl ClusterService {
                     Err(error) => tracing::debug!(%error, "the leader did not answer a promotion request; asking again"),
                 }
             }
-            self.server.clock().sleep(PROMOTE_PAUSE).await;
+            self.server.clock.sleep(PROMOTE_PAUSE).await;
         }
     }
 }
@@ -166,9 +172,9 @@ impl cluster_server::Cluster for ClusterService {
         if request.linearizable {
             self.server.linearizable().await?;
         }
-        let mut response = Response::new(MemberListResponse { header: Some(self.header()), members: self.members() });
+        let mut response = Response::new(MemberListResponse { header: Some(self.server.header()), members: self.members() });
         if let Some(who) = removed_member_query {
-            let answer = if self.server.state().members.read().was_removed(&who) { "true" } else { "false" };
+            let answer = if self.server.state.members.read().was_removed(&who) { "true" } else { "false" };
             response.metadata_mut().insert_bin(WAS_REMOVED, MetadataValue::from_bytes(answer.as_bytes()));
         }
         Ok(response)
@@ -186,9 +192,11 @@ impl cluster_server::Cluster for ClusterService {
 
     async fn member_update(&self, request: Request<MemberUpdateRequest>) -> Result<Response<MemberUpdateResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let check = async |_: &MemberUpdateRequest| credentials.require_root(&self.server).await;
-        audited::propose(&self.server, &credentials, request, check, Command::MemberUpdate).await?.map_err(ApiError::from)?;
-        Ok(Response::new(MemberUpdateResponse { header: Some(self.header()), members: self.members() }))
+        let command = Command::MemberUpdate(request);
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, &credentials, change, credentials.require_root(&self.server)).await?;
+        audited::propose(&self.server, &credentials, caller, command).await?;
+        Ok(Response::new(MemberUpdateResponse { header: Some(self.server.header()), members: self.members() }))
     }
 
     async fn member_promote(&self, request: Request<MemberPromoteRequest>) -> Result<Response<MemberPromoteResponse>, Status> {

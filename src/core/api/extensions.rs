@@ -1,10 +1,11 @@
-//! The Storage service: usage and activity by prefix, quotas for prefixes, and the repair of members.
+//! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, and
+//! the repair of members.
 
 use std::{panic::resume_unwind, thread, time::Duration};
 
 use bytes::Bytes;
 use quorate_proto::{
-    etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
+    etcdserverpb::alarm_request::AlarmAction,
     storage::{
         ActivityRequest, ActivityResponse, ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest,
         UsageResponse, storage_server,
@@ -15,12 +16,12 @@ use tonic::{Request, Response, Status};
 use super::grpc::{
     audited,
     blocking::run_blocking,
-    credentials::RequestCredentials,
-    error::{ApiError, read_fault},
-    metadata::accept_request,
+    credentials::{RequestCredentials, accept_request},
+    error::{ApiError, read_result},
+    reads::admit_long_read,
 };
 use crate::{
-    security::audit::Change,
+    security::{audit::Change, users::Caller},
     server::{ServerHandle, corruption::has_quorum_without},
 };
 use quorate_state::{
@@ -28,7 +29,6 @@ use quorate_state::{
     apply::Command,
     mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
-    refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
 
@@ -49,7 +49,7 @@ impl ExtensionsService {
         Self { server }
     }
 
-    /// Runs a long read of everything that was acknowledged.
+    /// Runs a long read on a blocking thread. It sees every write that was acknowledged before.
     async fn read<T: Send + 'static>(
         &self,
         credentials: &RequestCredentials,
@@ -58,26 +58,24 @@ impl ExtensionsService {
         let server = self.server.clone();
         server.linearizable().await?;
         server.flush_applied().await?;
-        let turn = server.admit_long_read(credentials.reads()).await?;
+        let turn = admit_long_read(&server, credentials).await?;
         run_blocking(move || {
             let _turn = turn;
-            Ok(read(server.store())
-                .map_err(|error| read_fault(&server, error))?
-                .map_err(Refusal::from)
-                .map_err(ApiError::from)?
-                .0)
+            Ok(read_result(&server, read(&server.state.store))?.0)
         })
         .await
     }
 
     fn quotas(&self) -> Response<Quotas> {
-        Response::new(Quotas { quotas: self.server.state().quotas.read().iter().cloned().collect() })
+        Response::new(Quotas { quotas: self.server.state.quotas.read().iter().cloned().collect() })
     }
 
-    /// Checks that the connected voters are a quorum without `member`.
-    fn check_repair(&self, member: u64) -> Result<(), ApiError> {
-        self.server.state().members.read().get(member).ok_or(ApiError::MemberNotFound)?;
-        if has_quorum_without(&self.server, member) { Ok(()) } else { Err(ApiError::TooManyDamaged) }
+    /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
+    async fn check_repair(&self, credentials: &RequestCredentials, member: u64) -> Result<Caller, Status> {
+        let caller = credentials.require_root(&self.server).await?;
+        check_upgraded(&self.server)?;
+        self.server.state.members.read().get(member).ok_or(ApiError::MemberNotFound)?;
+        if has_quorum_without(&self.server, member) { Ok(caller) } else { Err(ApiError::TooManyDamaged.into()) }
     }
 }
 
@@ -93,7 +91,7 @@ fn count_in_halves(store: &MvccStore, view: &View, prefix: &Bytes, depth: usize)
 
 /// Refuses a command that a member of an earlier build would stop at, or ignore.
 pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
-    let is_old = |id| server.transport().version_of(id).is_some_and(|version| !version.contains('+'));
+    let is_old = |id| server.transport.version_of(id).is_some_and(|version| !version.contains('+'));
     match server.members().iter().find(|member| is_old(member.id)) {
         Some(old) => {
             Err(Status::failed_precondition(format!("quorate: member {:x} runs an earlier build; upgrade it first", old.id)))
@@ -102,7 +100,8 @@ pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
     }
 }
 
-/// Counts the keys of a quota, and then the changes made meanwhile. So few are left for the apply thread.
+/// Counts the usage of a prefix quota, and then adds the changes that were made during the count.
+/// So the apply thread has only a few changes left to count.
 fn count_usage(store: &MvccStore, quota: &Quota) -> Read<PrefixQuotaChange> {
     store.read_at(0, |view| {
         let mut change = PrefixQuotaChange::count(quota.clone(), view)?;
@@ -126,8 +125,8 @@ impl storage_server::Storage for ExtensionsService {
     async fn activity(&self, request: Request<ActivityRequest>) -> Result<Response<ActivityResponse>, Status> {
         let (credentials, ActivityRequest { millis, depth }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
-        let end = self.server.clock().sleep(Duration::from_millis(millis.min(ACTIVITY_MILLIS_MAX).into()));
-        Ok(Response::new(self.server.activity().observe(depth as usize, end).await?))
+        let end = self.server.clock.sleep(Duration::from_millis(millis.min(ACTIVITY_MILLIS_MAX).into()));
+        Ok(Response::new(self.server.metrics.activity.observe(depth as usize, end).await?))
     }
 
     async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
@@ -139,9 +138,7 @@ impl storage_server::Storage for ExtensionsService {
             (0, 0) => PrefixQuotaChange { quota, counted_at: 0 },
             _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
         };
-        audited::propose(&self.server, &credentials, change, async |_: &PrefixQuotaChange| Ok(caller), Command::Quota)
-            .await?
-            .map_err(ApiError::from)?;
+        audited::propose(&self.server, &credentials, caller, Command::Quota(change)).await?;
         Ok(self.quotas())
     }
 
@@ -154,14 +151,10 @@ impl storage_server::Storage for ExtensionsService {
 
     async fn repair(&self, request: Request<RepairRequest>) -> Result<Response<RepairResponse>, Status> {
         let (credentials, RepairRequest { member }) = accept_request(&self.server, request)?;
-        let check = async |_: &AlarmRequest| {
-            let caller = credentials.require_root(&self.server).await?;
-            check_upgraded(&self.server)?;
-            self.check_repair(member)?;
-            Ok(caller)
-        };
-        let alarm = AlarmKind::RepairRequested.request(AlarmAction::Activate, member);
-        audited::propose(&self.server, &credentials, alarm, check, Command::Alarm).await?.map_err(ApiError::from)?;
+        let command = Command::Alarm(AlarmKind::RepairRequested.request(AlarmAction::Activate, member));
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, &credentials, change, self.check_repair(&credentials, member)).await?;
+        audited::propose(&self.server, &credentials, caller, command).await?;
         Ok(Response::new(RepairResponse {}))
     }
 }

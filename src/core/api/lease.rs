@@ -22,23 +22,26 @@ use tonic::{Request, Response, Status, Streaming};
 use super::grpc::{
     audited,
     blocking::run_blocking,
-    credentials::RequestCredentials,
+    credentials::{RequestCredentials, accept_request, check_metadata},
     error::{ApiError, unexpected_reply},
-    header,
-    metadata::{accept_request, check_metadata},
+    reads::admit_long_read,
     space_quota::{LEASE_COST_BYTES, check_space},
 };
 use crate::{
     limits,
     peer::{LeaderFuture, LeaderLink},
-    server::{ServerHandle, Unavailable},
+    security::{audit::Change, users::Caller},
+    server::{
+        ServerHandle, Unavailable,
+        leases::renewals::{has_many_keys, lease_time_left_here, renew_leases_here},
+    },
 };
 use quorate_state::{
     apply::{Command, Reply},
     auth::{AuthStore, Author},
 };
 
-/// Renewals that may wait for a slow client.
+/// Responses to renewals that are queued for a slow client.
 const ANSWERS_AHEAD: usize = 128;
 /// Requests of a stream that are renewed together, with one confirmation of leadership.
 const RENEWALS_AT_ONCE: usize = 1000;
@@ -63,44 +66,48 @@ impl LeaseService {
     /// Serves `LeaseGrant`.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "No space", "too large lease TTL", "lease already exists", and [those of all
+    /// writes](super::kv#errors).
     pub async fn grant(
         &self,
         credentials: &RequestCredentials,
         request: LeaseGrantRequest,
     ) -> Result<LeaseGrantResponse, Status> {
-        let ttl = request.ttl.max(self.server.limits().lease_ttl_secs_min);
+        let ttl = request.ttl.max(self.server.limits.lease_ttl_secs_min);
         let id = if request.id == 0 { random_lease_id() } else { request.id };
-        let check = async |request: &LeaseGrantRequest| {
-            check_space(&self.server, LEASE_COST_BYTES).await?;
-            let caller = credentials.require_user(&self.server).await?;
-            if request.ttl > limits::LEASE_TTL_SECS_MAX {
-                return Err(ApiError::LeaseTtlTooLarge.into());
-            }
-            Ok(caller)
-        };
-        let request = LeaseGrantRequest { ttl, id };
-        match audited::propose(&self.server, credentials, request, check, Command::LeaseGrant).await?.map_err(ApiError::from)? {
+        let command = Command::LeaseGrant(LeaseGrantRequest { ttl, id });
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, credentials, change, self.check_grant(credentials, ttl)).await?;
+        match audited::propose(&self.server, credentials, caller, command).await? {
             Reply::LeaseGranted { revision, id, ttl_secs } => {
-                let header = header::at(&self.server, revision);
+                let header = self.server.header_at(revision);
                 Ok(LeaseGrantResponse { header, id, ttl: ttl_secs, error: String::new() })
             }
             reply => Err(unexpected_reply(&reply)),
         }
     }
 
+    async fn check_grant(&self, credentials: &RequestCredentials, ttl: i64) -> Result<Caller, Status> {
+        check_space(&self.server, LEASE_COST_BYTES).await?;
+        let caller = credentials.require_user(&self.server).await?;
+        if ttl > limits::LEASE_TTL_SECS_MAX { Err(ApiError::LeaseTtlTooLarge.into()) } else { Ok(caller) }
+    }
+
     /// Serves `LeaseRevoke`.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "Lease not found", and [those of all writes](super::kv#errors). The caller needs write
+    /// permission for all keys of the lease.
     pub async fn revoke(
         &self,
         credentials: &RequestCredentials,
         request: LeaseRevokeRequest,
     ) -> Result<LeaseRevokeResponse, Status> {
-        let check = async |_: &LeaseRevokeRequest| credentials.caller(&self.server).await;
-        match audited::propose(&self.server, credentials, request, check, Command::LeaseRevoke).await?.map_err(ApiError::from)? {
-            Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse { header: header::at(&self.server, revision) }),
+        let command = Command::LeaseRevoke(request);
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, credentials, change, credentials.caller(&self.server)).await?;
+        match audited::propose(&self.server, credentials, caller, command).await? {
+            Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse { header: self.server.header_at(revision) }),
             reply => Err(unexpected_reply(&reply)),
         }
     }
@@ -111,11 +118,12 @@ impl LeaseService {
     /// before it are renewed and returned.
     ///
     /// # Errors
-    /// Same as etcd, if the first lease cannot be renewed.
+    /// "Invalid auth token", or "permission denied" for the first lease. "No leader" or "request
+    /// timed out" if no leader responds. An unknown lease is no error: its TTL is 0.
     pub async fn keep_alive(&self, credentials: &RequestCredentials, ids: &[i64]) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
         let mut allowed = ids.len();
         let check = |auth: &AuthStore, author: &Author| {
-            let lessor = self.server.state().lessor.read();
+            let lessor = self.server.state.lessor.read();
             let refused =
                 ids.iter().map(|id| auth.check_lease_write(author, *id, &lessor)).enumerate().find(|(_, may)| may.is_err());
             match refused {
@@ -128,7 +136,7 @@ impl LeaseService {
         credentials.authorize(&self.server, check).await?;
         let ids = &ids[..allowed];
         // As in etcd, the header shows the revision before the renewal.
-        let header = header::at(&self.server, 0);
+        let header = self.server.header_at(0);
         let ttls = self.renew(ids).await?;
         Ok(ids.iter().zip(ttls).map(|(&id, ttl)| LeaseKeepAliveResponse { header, id, ttl }).collect())
     }
@@ -136,7 +144,9 @@ impl LeaseService {
     /// Serves `LeaseTimeToLive`.
     ///
     /// # Errors
-    /// Same as etcd.
+    /// "Invalid auth token", or "permission denied" if the caller asks for keys that it may not
+    /// read. "No leader" or "request timed out" if no leader responds. An unknown lease has the TTL
+    /// -1.
     pub async fn time_to_live(
         &self,
         credentials: &RequestCredentials,
@@ -144,29 +154,29 @@ impl LeaseService {
     ) -> Result<LeaseTimeToLiveResponse, Status> {
         let LeaseTimeToLiveRequest { id, keys } = request;
         // The check below compares with this revision of users, not with that in the caller's
-        // token. Source: etcd 3.7.
-        let judged_at = self.server.state().auth.revision();
+        // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
+        let judged_at = self.server.state.auth.revision();
         let check = |auth: &AuthStore, author: &Author| {
             if keys {
-                auth.check_lease_read(author, id, &self.server.state().lessor.read())
+                auth.check_lease_read(author, id, &self.server.state.lessor.read())
             } else {
                 auth.check_authenticated(author)
             }
         };
         let caller = credentials.authorize(&self.server, check).await?;
-        let has_many_keys = keys && self.server.has_many_keys(id);
-        let _turn = if has_many_keys { Some(self.server.admit_long_read(credentials.reads()).await?) } else { None };
-        let here = || self.server.lease_time_left_here(id, keys);
+        let has_many_keys = keys && has_many_keys(&self.server, id);
+        let _turn = if has_many_keys { Some(admit_long_read(&self.server, credentials).await?) } else { None };
+        let here = || lease_time_left_here(&self.server, id, keys);
         let reply = self.ask_leader(here, |leader| self.link.lease_time_to_live(leader, id, keys)).await?;
-        if keys && self.server.state().auth.is_enabled() {
+        if keys && self.server.state.auth.is_enabled() {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
-            let auth = self.server.state().auth.read();
+            let auth = self.server.state.auth.read();
             auth.check_auth_revision(judged_at).map_err(ApiError::from)?;
             auth.check_attached_read(&caller.author, &reply.keys).map_err(ApiError::from)?;
         }
         Ok(LeaseTimeToLiveResponse {
-            header: header::at(&self.server, 0),
+            header: self.server.header_at(0),
             id,
             ttl: reply.ttl_secs,
             granted_ttl: reply.granted_ttl_secs,
@@ -213,7 +223,7 @@ impl LeaseService {
         let mut ttls = Vec::with_capacity(ids.len());
         while ttls.len() < ids.len() {
             let left = &ids[ttls.len()..];
-            let here = || self.server.renew_leases_here(left);
+            let here = || renew_leases_here(&self.server, left);
             ttls.extend(self.ask_leader(here, |leader| self.link.lease_keep_alive(leader, left.to_vec())).await?);
         }
         Ok(ttls)
@@ -227,14 +237,14 @@ impl LeaseService {
     where
         H: Future<Output = Result<Option<T>, Unavailable>>,
     {
-        let deadline = self.server.clock().now() + self.server.limits().request_timeout;
+        let deadline = self.server.clock.now() + self.server.limits.request_timeout;
         loop {
             if let Some(answer) = here().await? {
                 return Ok(answer);
             }
-            let leader = self.server.node().status().leader;
-            if leader != 0 && leader != self.server.identity().member_id {
-                let mut leadership = self.server.node().leadership();
+            let leader = self.server.node.status().leader;
+            if leader != 0 && leader != self.server.identity.member_id {
+                let mut leadership = self.server.node.leadership();
                 tokio::select! {
                     biased;
                     answer = there(leader) => match answer {
@@ -244,11 +254,11 @@ impl LeaseService {
                     _ = leadership.wait_for(|now| now.leader != leader) => {}
                 }
             }
-            if self.server.clock().now() >= deadline {
-                let leader = self.server.node().status().leader;
+            if self.server.clock.now() >= deadline {
+                let leader = self.server.node.status().leader;
                 return Err(if leader == 0 { ApiError::NoLeader } else { ApiError::Timeout }.into());
             }
-            self.server.clock().sleep(LEADER_POLL).await;
+            self.server.clock.sleep(LEADER_POLL).await;
         }
     }
 }
@@ -295,20 +305,20 @@ impl lease_server::Lease for LeaseService {
     async fn lease_leases(&self, request: Request<LeaseLeasesRequest>) -> Result<Response<LeaseLeasesResponse>, Status> {
         let (credentials, LeaseLeasesRequest {}) = accept_request(&self.server, request)?;
         let caller = credentials.require_user(&self.server).await?;
-        // There may be a million leases.
-        let _permit = self.server.admit_long_read(credentials.reads()).await?;
+        // This is a long read, because there may be a million leases.
+        let _turn = admit_long_read(&self.server, &credentials).await?;
         let server = self.server.clone();
         let leases = run_blocking(move || list_leases(&server, &caller.author)).await?;
-        Ok(Response::new(LeaseLeasesResponse { header: header::at(&self.server, 0), leases }))
+        Ok(Response::new(LeaseLeasesResponse { header: self.server.header_at(0), leases }))
     }
 }
 
 /// Lists all leases. The caller must have read access to the keys of each. On the leader, those
 /// that expire first come first.
 fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus>, Status> {
-    let state = server.state();
+    let state = &server.state;
     let mut ids: Vec<i64> = Vec::new();
-    // In slices, since no command can be applied while the table is locked.
+    // The leases are listed in slices, since no command can be applied while the table is locked.
     loop {
         let (auth, lessor) = (state.auth.read(), state.lessor.read());
         let known = ids.len();
@@ -320,9 +330,9 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
             ids[known..].iter().try_for_each(|id| auth.check_lease_read(author, *id, &lessor)).map_err(ApiError::from)?;
         }
     }
-    if server.leases().is_leading() {
-        let now = server.clock().now();
-        ids.sort_by_cached_key(|id| server.leases().time_left(*id, now));
+    if server.leases.is_leading() {
+        let now = server.clock.now();
+        ids.sort_by_cached_key(|id| server.leases.time_left(*id, now));
     }
     Ok(ids.into_iter().map(|id| LeaseStatus { id }).collect())
 }

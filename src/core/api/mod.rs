@@ -1,28 +1,27 @@
-//! The gRPC services that clients use, compatible with etcd 3.7.
+//! The services that clients use, compatible with etcd 3.7.
 //!
-//! [`router`] passes each call to its service. A read checks the metadata, the request and the
-//! permissions, reads the store and responds. A write takes this path; [`kv::put`] is an example:
+//! | module | service |
+//! |---|---|
+//! | [`kv`], [`watch`], [`lease`] | keys, watches and leases |
+//! | [`auth`], [`cluster`], [`maintenance`] | users, members, and operations on one member |
+//! | [`coordination`] | Lock and Election |
+//! | [`health_check`], [`reflection`] | the standard services of gRPC |
+//! | [`extensions`], [`migration`] | the services that etcd lacks: `Storage` and `Migration` |
+//! | [`json_gateway`] | the gRPC services as JSON |
+//! | [`v2`] | the HTTP keys API: keys as files and directories |
 //!
-//! 1. Check the metadata of the call ([`metadata`]).
-//! 2. Check the request ([`validate`]) and the space for it ([`quota`]), and identify the caller
-//!    ([`credentials`]).
-//! 3. Propose a command and wait until it is applied. [`audited`] does this, runs the checks before
-//!    it, and writes the result of both to the audit log.
+//! [`grpc`] and [`http`] have the two routers and what their services share.
+//!
+//! A handler reads from top to bottom. [`kv::writes::put`] is an example of a write:
+//!
+//! 1. Validate the request, and check that there is space ([`grpc::space_quota`]).
+//! 2. Identify the caller ([`grpc::credentials`]).
+//! 3. Propose a command, and wait until it is applied.
 //! 4. Respond.
 //!
-//! - Services: [`kv`] with [`range_stream`], [`watch`], [`lease`], [`cluster`], [`auth`],
-//!   [`maintenance`] with [`snapshot`], [`coordination`] (Lock and Election), [`health_check`],
-//!   [`reflection`], [`migration`].
-//! - Responses: [`header`] fills in response headers, [`error`] maps errors to etcd's codes and
-//!   texts, and [`leader_loss`] ends streams when there is no leader.
-//! - Encoding: [`unary`], [`encoding`], [`raw_codec`] and [`watch_message`] send stored records
-//!   without decoding them.
-//!
-//! [`http_router`] passes HTTP requests that are not gRPC to their service. [`gateway`] serves the same
-//! API as JSON. [`v2`] serves the keys as files and directories.
-//!
-//! [`health_facts`] provides the data for the HTTP health checks and metrics in
-//! [`super::listener::http`].
+//! A read, such as [`kv::range::range`], waits until this member is up to date, checks the
+//! permission, reads the store and responds. The audit log ([`grpc::audited`]) and the limits on
+//! memory ([`grpc::reads`]) wrap these steps.
 
 pub(crate) mod auth;
 pub(crate) mod cluster;

@@ -2,13 +2,10 @@
 
 use std::{convert::Infallible, future::Future, pin::Pin, sync::Arc};
 
-use bytes::Bytes;
 use http::{Request, Response};
-use http_body::Body as HttpBody;
-use tonic::{
-    body::Body,
-    codegen::{Service, StdError},
-};
+use tonic::{body::Body, codegen::Service};
+
+use crate::listener::call_metrics::RequestBody;
 
 type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 type Call = Arc<dyn Fn(Request<Body>) -> ResponseFuture + Send + Sync>;
@@ -41,20 +38,10 @@ impl ReflectionService {
     }
 
     /// Serves one call.
-    pub(crate) fn call<B>(&self, request: Request<B>) -> ResponseFuture
-    where
-        B: HttpBody<Data = Bytes> + Send + 'static,
-        B::Error: Into<StdError> + Send + 'static,
-    {
+    pub(crate) fn call(&self, request: Request<RequestBody>) -> ResponseFuture {
         let is_alpha = request.uri().path().starts_with("/grpc.reflection.v1alpha.");
         let call = if is_alpha { &self.v1alpha } else { &self.v1 };
         call(request.map(Body::new))
-    }
-}
-
-impl Default for ReflectionService {
-    fn default() -> Self {
-        Self::new()
     }
 }
 

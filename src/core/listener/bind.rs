@@ -33,7 +33,8 @@ pub enum ListenError {
         "{url} (--{flag}) needs a certificate and its key: set --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
     )]
     NoCertificate { flag: &'static str, url: String, prefix: &'static str },
-    /// A socket file for both would require reading the first byte without consuming it.
+    /// A unix socket cannot serve both TLS and plain connections: telling them apart would require
+    /// reading the first byte without consuming it.
     #[error("can't listen on {url} (--{flag}): another URL with the same path has another scheme")]
     MixedSocket { flag: &'static str, url: String },
     #[error(transparent)]
@@ -170,8 +171,8 @@ pub(super) struct Accepted {
 
 fn bind_tcp(address: SocketAddr, config: &ServerConfig) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    // Same as Go. Without it, a restart would fail while old connections are in TIME_WAIT. A port
-    // with another listener is still refused.
+    // Go sets this option too. Without it, a restart would fail while old connections are in
+    // TIME_WAIT. A port with another listener is still refused.
     socket.set_reuseaddr(true)?;
     socket.set_reuseport(config.socket_reuse_port)?;
     socket.bind(address)?;

@@ -17,6 +17,7 @@ use prost::Message as _;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{
+    body::CallBody,
     call_reports::{CallReport, CallReports},
     connection_info::ConnectionInfo,
     grpc_timeout::parse_timeout,
@@ -123,7 +124,8 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // The client's timer began a little earlier than ours.
+        // A call counts as timed out after 90 % of its timeout, because the client's timer began
+        // earlier.
         let is_late =
             self.report.as_ref().zip(self.timeout).is_some_and(|(report, timeout)| report.elapsed() >= timeout / 10 * 9);
         self.end(if is_late { Code::DeadlineExceeded as usize } else { CANCELLED });
@@ -201,7 +203,7 @@ impl MessageMetrics {
 ///
 /// If the method takes a single message, the body must end with it. Any further byte ends the call
 /// with an error.
-pub(crate) struct RequestBody<B> {
+pub(crate) struct RequestBody<B = CallBody> {
     inner: B,
     tally: Option<MessageMetrics>,
     /// The method takes a single message. It is complete at the end of the body.
@@ -215,7 +217,7 @@ pub(crate) struct RequestBody<B> {
 }
 
 impl<B> RequestBody<B> {
-    /// Without a `call`, nothing is counted.
+    /// Wraps the body of a request. Without a `call`, nothing is counted.
     pub(crate) fn new(
         inner: B,
         headers: &HeaderMap,
@@ -289,7 +291,8 @@ pub(crate) struct ResponseBody<B> {
 }
 
 impl<B> ResponseBody<B> {
-    /// `headers` contain the status code if the call failed at once and has no body.
+    /// Wraps the body of a response. `headers` contain the status code if the call failed at once
+    /// and has no body.
     pub(crate) fn new(inner: B, headers: &HeaderMap, call: Option<Call>, metrics: &Metrics) -> Self {
         let counting = call.map(|mut call| {
             if let Some(code) = code_in(headers) {

@@ -25,7 +25,7 @@ const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election
 
 /// Where calls are reported.
 pub(crate) struct CallReports {
-    /// `--warning-unary-request-duration`.
+    /// A unary call that takes longer is logged (`--warning-unary-request-duration`).
     slow_after: Duration,
     lines: LogLimit,
     traces: Option<Arc<Traces>>,

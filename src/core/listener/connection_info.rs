@@ -12,7 +12,7 @@ use crate::security::users::Source;
 pub(crate) struct ConnectionInfo {
     /// The client's address, for logs.
     pub address: Arc<str>,
-    /// The client's address as failed logins are counted.
+    /// The client's address in the form under which failed logins are counted.
     pub source: Source,
     /// What the client uses over this connection.
     pub usage: Arc<ConnectionUsage>,

@@ -85,7 +85,8 @@ struct OpenConnection {
 }
 
 impl OpenConnection {
-    /// Clients only count as slow while the memory for responses is short.
+    /// Updates the counts of idle and slow checks. A client counts as slow only while the memory
+    /// for responses is short.
     fn check(&mut self, is_memory_short: bool) {
         let before = self.read_bytes;
         self.read_bytes = self.usage.read_bytes.load(Ordering::Relaxed);
@@ -96,13 +97,14 @@ impl OpenConnection {
     }
 
     fn close(self, reason: CloseReason) {
-        // An error means that it has ended already.
+        // An error means that the connection has ended already.
         let _ = self.close.send(reason);
     }
 }
 
 impl Connections {
-    /// Unread responses count in `budget`. Calls may use about `calls_bytes` of memory.
+    /// Creates an empty list. Unread responses count in `budget`. Calls may use about `calls_bytes`
+    /// of memory.
     pub(crate) fn new(budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
         let calls_max = (calls_bytes / CALL_BYTES).clamp(CALLS_MIN, CALLS_MAX);
         Self::with_calls_max(budget, calls_max)
@@ -199,8 +201,8 @@ impl ConnectionUsage {
         Arc::strong_count(&self.calls) - 1
     }
 
-    /// Whether streams must send nothing more, because this connection has much unread data and memory
-    /// is short.
+    /// Whether streams must send nothing more, because this connection has much unread data and
+    /// memory is short.
     pub(crate) fn is_congested(&self) -> bool {
         self.unread_bytes() > self.shared.budget.large_bytes() && self.shared.budget.excess() > 0
     }
@@ -220,12 +222,12 @@ impl ConnectionUsage {
         (self.calls() < free).then(|| ActiveCall { _counted: [Arc::clone(&self.calls), Arc::clone(all)] })
     }
 
-    /// Its writes that wait for capacity.
+    /// Returns the connection's writes that wait for capacity.
     pub fn writes(&self) -> &WriteQueue {
         &self.writes
     }
 
-    /// Its part of the long reads.
+    /// Returns the connection's limits for long reads.
     pub fn reads(&self) -> &ReadShare {
         &self.reads
     }
@@ -255,7 +257,7 @@ impl Drop for UnreadCharge {
     }
 }
 
-/// A part of a response. The transport drops it when the client has read it.
+/// A part of a response. The HTTP library drops it when the client has read it.
 pub(crate) struct UnreadData {
     data: Bytes,
     usage: Arc<ConnectionUsage>,

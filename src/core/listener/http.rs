@@ -16,12 +16,13 @@ use std::{borrow::Cow, fmt::Write, future::Future, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::{
-    HeaderMap, HeaderValue, Method, Request, Response, StatusCode,
+    HeaderValue, Method, Request, Response, StatusCode,
     header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS},
 };
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
+use hyper::body::Incoming;
 
-use super::accept::BoxError;
+use super::body::BoxError;
 use crate::{limits, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
@@ -69,8 +70,8 @@ pub(crate) const JSON: &str = "application/json";
 pub(crate) type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 
 /// Answers the HTTP requests of a listener that are not gRPC. It is cloned for each request.
-pub(crate) trait HttpHandler<B>: Clone + Send + 'static {
-    fn handle(self, request: Request<B>) -> impl Future<Output = Response<Body>> + Send;
+pub(crate) trait HttpHandler: Clone + Send + 'static {
+    fn handle(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
 }
 
 /// Serves the paths above.
@@ -288,12 +289,6 @@ fn quote(text: &str) -> String {
     quoted
 }
 
-/// Whether a request is gRPC. Only HTTP/2 carries it.
-pub(crate) fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
-    version == http::Version::HTTP_2
-        && headers.get(CONTENT_TYPE).is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
-}
-
 /// A result that is available at once.
 #[cfg(test)]
 pub(crate) fn known<'a>(fact: Result<(), String>) -> FactFuture<'a> {
@@ -302,6 +297,7 @@ pub(crate) fn known<'a>(fact: Result<(), String>) -> FactFuture<'a> {
 
 #[cfg(test)]
 mod tests {
+    use http::HeaderMap;
     use http_body_util::BodyExt;
     use parking_lot::Mutex;
 

@@ -15,12 +15,14 @@ use crate::{
     server::{ResponseBudget, metrics::fd_limit},
 };
 
-/// Minimum of file descriptors reserved for files and peer connections. Source: etcd.
+/// Minimum of file descriptors reserved for files and peer connections. Source: etcd 3.7,
+/// `server/embed/etcd.go`.
 const RESERVED_FDS_MIN: u64 = 150;
-/// Maximum of the same: files, and as many connections as the peer port accepts.
+/// Maximum of reserved file descriptors: those for files, and as many connections as the peer port
+/// accepts.
 const RESERVED_FDS_MAX: u64 =
     AcceptLimits::DEFAULT.connections_max as u64 + AcceptLimits::DEFAULT.half_open_max as u64 + RESERVED_FDS_MIN;
-/// Between the two, one eighth of all descriptors is reserved.
+/// Within these limits, one eighth of all descriptors is reserved.
 const RESERVED_FRACTION: u64 = 8;
 /// Connections allowed even if there are few descriptors.
 const CONNECTIONS_MIN: u64 = 16;
@@ -117,7 +119,7 @@ mod tests {
     #[test]
     fn descriptors_are_reserved_for_files_and_members() {
         assert_eq!(connections_max(100), CONNECTIONS_MIN);
-        // Same as etcd.
+        // With the usual limit, 150 descriptors are reserved, as in etcd.
         assert_eq!(connections_max(1024), 1024 - 150);
         assert_eq!(connections_max(4096), 4096 - 512);
         assert_eq!(connections_max(1 << 20), (1 << 20) - 534);

@@ -2,10 +2,10 @@
 //!
 //! ```text
 //! limits       wait for a free slot
-//! listener     accept, TLS handshake, detect HTTP/1 or HTTP/2
+//! accept       accept, TLS handshake, detect HTTP/1 or HTTP/2
 //! requests     count each request and its response
-//!   ├─ gRPC    api::router
-//!   └─ other   host_whitelist, then api::http_router
+//!   ├─ gRPC    api::grpc::router
+//!   └─ other   host_whitelist, then api::http::router
 //! ```
 //!
 //! Every limit protects the other clients of this member:
@@ -23,6 +23,7 @@
 
 pub(crate) mod accept;
 mod bind;
+pub(crate) mod body;
 pub(crate) mod call_metrics;
 pub(crate) mod call_reports;
 pub(crate) mod connection_info;

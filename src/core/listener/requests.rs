@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{HeaderMap, Request, Response, header::CONTENT_TYPE};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
@@ -17,11 +17,11 @@ use tonic::Status;
 use tower_service::Service;
 
 use super::{
-    accept::{BoxError, OutgoingBody, Serves},
+    body::{BoxError, CallBody, OutgoingBody},
     call_metrics::{Call, RequestBody, ResponseBody},
     connection_info::ConnectionInfo,
     connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
-    http::{Body as HttpBody, HttpHandler, is_grpc},
+    http::{Body as HttpBody, HttpHandler},
     limits::ConnectionLimits,
     socket::NewCalls,
 };
@@ -30,13 +30,22 @@ use crate::{
     server::{Stages, metrics::Metrics},
 };
 
-/// Smaller bodies are counted only when the transport takes them, which is soon.
+/// A body of at least this size counts as unread as soon as it exists. A smaller one counts only
+/// when the HTTP library takes it, which is soon.
 const HELD_BYTES_MIN: usize = 4 * 1024;
+
+/// Which requests a listener serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Serves {
+    GrpcAndHttp,
+    Grpc,
+    Http,
+}
 
 /// Handles the requests of one connection.
 ///
-/// All requests use the same gRPC services, behind a lock. That is cheaper than cloning them for each
-/// request, since a call only creates the future.
+/// All requests use the same gRPC services, behind a lock. That is cheaper than cloning them for
+/// each request, since a call only creates the future.
 pub(crate) struct RequestHandler<G, H> {
     pub serves: Serves,
     pub grpc: Mutex<G>,
@@ -51,9 +60,9 @@ pub(crate) struct RequestHandler<G, H> {
 
 impl<G, GB, H> RequestHandler<G, H>
 where
-    G: Service<Request<RequestBody<Incoming>>, Response = Response<GB>, Error = Infallible>,
+    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible>,
     GB: OutgoingBody,
-    H: HttpHandler<Incoming>,
+    H: HttpHandler,
 {
     pub(crate) async fn handle(
         self: Arc<Self>,
@@ -81,13 +90,13 @@ where
         };
         request.extensions_mut().insert(Arc::clone(&self.connection));
         let response = if to_grpc {
-            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request);
+            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request.map(Either::Left));
             response.await?.map(Either::Left)
         } else if let Some(refused) = self.refuse_host(&request) {
             refused.map(Either::Left).map(Either::Right)
         } else {
             let http = self.http.lock().clone();
-            // In a box, so that gRPC requests do not need space for it.
+            // The future is large. It is boxed, so that it does not enlarge that of gRPC requests.
             Box::pin(http.handle(request)).await.map(Either::Right)
         };
         Ok(response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: Some(call) }))
@@ -99,15 +108,21 @@ where
     }
 }
 
+/// Whether a request is gRPC. Only HTTP/2 carries it.
+fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
+    version == http::Version::HTTP_2
+        && headers.get(CONTENT_TYPE).is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
+}
+
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-pub(crate) async fn call_grpc<G, B, GB>(
+pub(crate) async fn call_grpc<G, GB>(
     grpc: &Mutex<G>,
     metrics: &Metrics,
     limits: &ConnectionLimits,
-    request: Request<B>,
+    request: Request<CallBody>,
 ) -> Result<Response<ResponseBody<GB>>, Infallible>
 where
-    G: Service<Request<RequestBody<B>>, Response = Response<GB>, Error = Infallible>,
+    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible>,
 {
     let counted = Call::begin(metrics, &limits.reports, &request);
     let stages = counted.as_ref().and_then(Call::stages).unwrap_or_else(Stages::current);
@@ -123,8 +138,8 @@ where
 pub(crate) struct CountedBody<GB> {
     body: Either<ResponseBody<GB>, HttpBody>,
     usage: Arc<ConnectionUsage>,
-    /// For the parts that are still in `body`. The transport takes the next part only when the client
-    /// has room for it.
+    /// The charge for the parts that are still in `body`. The HTTP library takes the next part only
+    /// when the client's flow-control window allows it.
     held: Option<UnreadCharge>,
     _call: Option<ActiveCall>,
 }

@@ -14,14 +14,31 @@ use crossbeam_channel::Sender;
 use parking_lot::{Mutex, RwLock};
 
 use super::{
-    ApplyLoop, ApplyProgress, ApplyTask, BackendFiles, CompactHashes, FlushSignal, Flusher, HashJobs, Identity, LeaseClock,
-    OnRemoved, PeerHandler, PendingRequests, ReceivedSnapshots, RemovalConfirmations, RequestLimits, ResponseBudget,
-    ServerHandle, ServerParts, StoreHistory, SweepProgress, WriteAdmission,
-    consensus::node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
-    first_proposal_id,
-    members::directory_conflicts::DirectoryConflicts,
+    admission::{response_budget::ResponseBudget, write_admission::WriteAdmission},
+    apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
+    consensus::{
+        node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
+        peer_handler::PeerHandler,
+        pending_requests::{PendingRequests, first_proposal_id},
+        tasks::ApplyTask,
+    },
+    corruption::compact_hashes::{CompactHashes, HashJobs},
+    disk::{
+        flusher::{FlushSignal, Flusher},
+        snapshots::{BackendFiles, ReceivedSnapshots},
+        sweep_progress::SweepProgress,
+    },
+    handle::{Identity, RequestLimits, ServerHandle, ServerParts},
+    leases::clock::LeaseClock,
+    members::{
+        directory_conflicts::DirectoryConflicts,
+        removal::{OnRemoved, RemovalConfirmations},
+    },
     metrics::Metrics,
-    watch::watch_loop::{WatchHandle, WatchLoop},
+    watch::{
+        history::StoreHistory,
+        watch_loop::{WatchHandle, WatchLoop},
+    },
 };
 use crate::{clock::Clock, peer::SharedTransport, security::users::Authenticator};
 use quorate_raft::{LogFault, LogStore};
@@ -128,8 +145,7 @@ impl Assembly {
             auth,
             response_budget: Arc::clone(&response_budget),
             write_admission: WriteAdmission::default(),
-            activity: Default::default(),
-            on_fault: Box::new(move |fault| on_fault(fault)),
+            on_fault,
         });
         let inbound = Arc::new(PeerHandler {
             server: server.clone(),

@@ -18,11 +18,12 @@ use bytes::Bytes;
 use quorate_proto::membershippb::ClusterVersionSetRequest;
 
 use super::{
-    ServerHandle, Unavailable,
+    handle::ServerHandle,
     leases::{
         checkpoints::{clear_outdated_checkpoints, run_lease_checkpoints},
         expiry::run_lease_expiry,
     },
+    unavailable::Unavailable,
 };
 use crate::limits;
 use quorate_state::{
@@ -48,7 +49,7 @@ pub async fn run_background_jobs(server: ServerHandle) {
 }
 
 async fn run_request_timeouts(server: &ServerHandle) {
-    let mut ticks = server.clock().ticker(CHECK_INTERVAL);
+    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
         ticks.tick().await;
         expire_requests(server);
@@ -56,7 +57,7 @@ async fn run_request_timeouts(server: &ServerHandle) {
 }
 
 async fn run_cluster_version(server: &ServerHandle) {
-    let mut ticks = server.clock().ticker(CHECK_INTERVAL);
+    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
         ticks.tick().await;
         decide_cluster_version(server).await;
@@ -64,7 +65,7 @@ async fn run_cluster_version(server: &ServerHandle) {
 }
 
 async fn run_renewals(server: &ServerHandle) {
-    let mut ticks = server.clock().ticker(CHECK_INTERVAL);
+    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
         ticks.tick().await;
         clear_outdated_checkpoints(server).await;
@@ -73,37 +74,37 @@ async fn run_renewals(server: &ServerHandle) {
 }
 
 async fn run_token_expiry(server: &ServerHandle) {
-    let expiry = &server.auth().token_expiry;
-    let mut ticks = server.clock().ticker(expiry.interval());
+    let expiry = &server.auth.token_expiry;
+    let mut ticks = server.clock.ticker(expiry.interval());
     loop {
         ticks.tick().await;
-        expiry.mark_applied(server.progress().index(), server.clock().now());
+        expiry.mark_applied(server.progress.index(), server.clock.now());
     }
 }
 
 fn expire_requests(server: &ServerHandle) {
-    let status = server.node().status();
+    let status = server.node.status();
     let error = if status.leader == 0 { Unavailable::TimeoutLeaderFail } else { Unavailable::Timeout };
-    server.pending_requests().expire(server.clock().now(), || error);
+    server.pending_requests.expire(server.clock.now(), || error);
 }
 
 /// Sets the cluster version to the lowest version of all members. Only a leader that has applied an
 /// entry of its own term does this.
 async fn decide_cluster_version(server: &ServerHandle) {
-    let status = server.node().status();
-    if !server.is_leader() || server.applied_term() != status.term {
+    let status = server.node.status();
+    if !server.is_leader() || server.progress.term() != status.term {
         return;
     }
     let next = {
-        let members = server.state().members.read();
+        let members = server.state.members.read();
         if members.downgrade().is_some() {
             return;
         }
         let version_of = |id| {
-            if id == server.identity().member_id {
+            if id == server.identity.member_id {
                 Some(limits::SERVER_VERSION.to_owned())
             } else {
-                server.transport().version_of(id)
+                server.transport.version_of(id)
             }
         };
         let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
@@ -119,7 +120,7 @@ async fn decide_cluster_version(server: &ServerHandle) {
 
 /// Renews the tokens that were used at this member. They are valid on all members then.
 async fn renew_tokens(server: &ServerHandle) {
-    let due = server.auth().token_expiry.take_due();
+    let due = server.auth.token_expiry.take_due();
     if due.is_empty() {
         return;
     }
@@ -131,69 +132,10 @@ async fn renew_tokens(server: &ServerHandle) {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use std::sync::Arc;
-
-    use super::{
-        super::{
-            ApplyProgress, CompactHashes, FlushSignal, Identity, LeaseClock, PendingRequests, RequestLimits, ResponseBudget,
-            ServerParts, SweepProgress, metrics::Metrics,
-        },
-        *,
-    };
-    use crate::{clock::Clock, peer::NoPeers, server::consensus::node_handle::NodeHandle};
-    use quorate_state::apply::{LeaseExpiry, SharedState};
-    use quorate_storage::backend::Backend;
-    use quorate_testing::MemoryStore;
-
-    /// A member that believes it leads and whose proposals are lost.
-    pub(crate) fn isolated_server() -> ServerHandle {
-        isolated_server_with_timeout(Duration::from_millis(20))
-    }
-
-    /// The same with this request timeout.
-    pub(crate) fn isolated_server_with_timeout(timeout: Duration) -> ServerHandle {
-        isolated_server_with(timeout, Clock::System)
-    }
-
-    /// The same with this request timeout and clock.
-    pub(crate) fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHandle {
-        let state = SharedState::load(Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap())).unwrap();
-        let node = NodeHandle::disconnected();
-        let (flush, sweep) = (FlushSignal::new(timeout).0, Arc::new(SweepProgress::new(-1, -1)));
-        ServerHandle::new(ServerParts {
-            removed: Arc::default(),
-            identity: Identity { cluster_id: 1, member_id: node.status().leader },
-            limits: RequestLimits {
-                request_bytes_max: 1000,
-                txn_ops_max: 1,
-                unread_bytes_max: 1000,
-                quota_bytes: -1,
-                lease_ttl_secs_min: 1,
-                lease_checkpoints: true,
-                request_timeout: timeout,
-                election_timeout: timeout,
-                strict_reconfig: true,
-                learners_max: 1,
-            },
-            leases: Arc::new(LeaseClock::new(Arc::clone(&state.lessor), timeout, clock.now())),
-            state,
-            node,
-            pending_requests: Arc::new(PendingRequests::new(0, timeout)),
-            progress: Arc::new(ApplyProgress::default()),
-            compact_hashes: Arc::new(CompactHashes::new(Arc::clone(&sweep), flush.clone()).0),
-            flush,
-            sweep,
-            on_fault: Box::new(drop),
-            transport: Arc::new(NoPeers),
-            auth: Arc::default(),
-            response_budget: ResponseBudget::new(1000),
-            write_admission: Default::default(),
-            activity: Default::default(),
-            metrics: Arc::new(Metrics::new(&[], false)),
-            clock,
-        })
-    }
+mod tests {
+    use super::*;
+    use crate::server::testing::isolated_server;
+    use quorate_state::apply::LeaseExpiry;
 
     /// Regression: one loop ran all jobs and waited for its own lost proposal. Only that loop could
     /// have ended the wait, so no request timed out any more and no lease expired.
@@ -202,7 +144,7 @@ pub(super) mod tests {
         let server = isolated_server();
         let jobs = tokio::spawn(run_background_jobs(server.clone()));
         // The first check proposes the cluster version.
-        while server.pending_requests().is_empty() {
+        while server.pending_requests.is_empty() {
             tokio::task::yield_now().await;
         }
         for _ in 0..2 {

@@ -1,10 +1,16 @@
 //! Authentication: checks tokens and passwords against the replicated users.
 
+use std::time::Duration;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use bytes::Bytes;
+
+use super::{handle::ServerHandle, unavailable::Unavailable};
 use crate::security::users::{
     Authenticator, Provider,
     failed_logins::LoginKey,
     jwt::SignError,
-    passwords::{LoginPassword, PasswordError, Passwords, StoredUser},
+    passwords::{LoginPassword, PasswordError, StoredUser},
     source::Source,
 };
 use quorate_state::{
@@ -12,14 +18,8 @@ use quorate_state::{
     auth::{AuthCommand, Author, TokenDigest, TokenIssue},
     refusal::{AuthRefusal, Refusal},
 };
-use std::time::Duration;
 
-use aws_lc_rs::digest::{SHA256, digest};
-use bytes::Bytes;
-
-use super::{ServerHandle, Unavailable};
-
-/// Letters in a simple token. Source: etcd.
+/// Letters in a simple token. Source: etcd 3.7, `server/auth/simple_token.go`.
 const TOKEN_LETTERS: usize = 16;
 const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 /// How long a request waits for the entry that issued its token.
@@ -39,14 +39,14 @@ pub(crate) struct Credentials<'a> {
 }
 
 /// A login attempt: name, password and where it comes from.
-pub struct Login {
+pub(crate) struct Login {
     pub name: String,
     pub password: String,
     pub source: Source,
 }
 
 /// The token that a login returns.
-pub struct IssuedToken {
+pub(crate) struct IssuedToken {
     pub token: String,
     /// The store's revision at which the token was issued.
     pub revision: i64,
@@ -92,150 +92,146 @@ impl From<SignError> for LoginError {
     }
 }
 
-impl ServerHandle {
-    /// Returns the user who makes a request. The author is empty without credentials, and while
-    /// authentication is disabled.
-    ///
-    /// # Errors
-    /// [`LoginError::InvalidToken`] for an invalid token.
-    pub(crate) async fn identify(&self, credentials: Credentials<'_>) -> Result<Author, LoginError> {
-        if !self.state().auth.is_enabled() {
-            return Ok(Author::default());
-        }
-        let auth = self.auth();
-        let Some(token) = credentials.token else {
-            // An empty common name still gives an author, but it matches no user, so access to keys
-            // is refused. Source: etcd.
-            let name = credentials.certificate_name.filter(|_| auth.certificates_name_users);
-            let author = |name: &str| Author { user: name.to_owned(), revision: self.state().auth.revision() };
-            return Ok(name.map(author).unwrap_or_default());
-        };
-        match &auth.tokens {
-            Provider::None => Err(LoginError::InvalidToken),
-            Provider::Simple => self.author_of(token).await,
-            Provider::Jwt(keys) => keys.author_of(token, self.clock().now()).ok_or(LoginError::InvalidToken),
+/// Returns the user who makes a request. The author is empty without credentials. It is called
+/// only while authentication is enabled.
+///
+/// # Errors
+/// [`LoginError::InvalidToken`] for an invalid token.
+pub(crate) async fn identify(server: &ServerHandle, credentials: Credentials<'_>) -> Result<Author, LoginError> {
+    let auth = &server.auth;
+    let Some(token) = credentials.token else {
+        // An empty common name still gives an author, but it matches no user, so access to keys is
+        // refused. Source: etcd 3.7, `server/auth/store.go`.
+        let name = credentials.certificate_name.filter(|_| auth.certificates_name_users);
+        let author = |name: &str| Author { user: name.to_owned(), revision: server.state.auth.revision() };
+        return Ok(name.map(author).unwrap_or_default());
+    };
+    match &auth.tokens {
+        Provider::None => Err(LoginError::InvalidToken),
+        Provider::Simple => author_of(server, token).await,
+        Provider::Jwt(keys) => keys.author_of(token, server.clock.now()).ok_or(LoginError::InvalidToken),
+    }
+}
+
+async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginError> {
+    let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
+    if server.progress.index() < index {
+        // Another member issued the token, and its entry is not applied here yet. An
+        // uncommitted token is not valid.
+        let reached = server.progress.reached(index);
+        let waited = server.clock.timeout(TOKEN_WAIT.min(server.limits.request_timeout), reached).await;
+        waited.map_err(|_| LoginError::InvalidToken)?;
+    }
+    let key = digest_of(letters);
+    let auth = &server.auth;
+    let store = server.state.auth.read();
+    // Authentication may have been disabled during the wait, which removes all tokens.
+    if !store.is_enabled() {
+        return Ok(Author::default());
+    }
+    let found = store.tokens().get(&key).filter(|found| found.index == index).ok_or(LoginError::InvalidToken)?;
+    if !auth.token_expiry.use_token(key, found.renewed, server.clock.now()) {
+        return Err(LoginError::InvalidToken);
+    }
+    Ok(Author { user: found.user.clone(), revision: store.revision() })
+}
+
+/// Issues a token for a correct password.
+///
+/// # Errors
+/// See [`LoginError`]. An unknown user takes as long as a wrong password and gets the same
+/// error.
+pub(crate) async fn authenticate(server: &ServerHandle, login: Login) -> Result<IssuedToken, LoginError> {
+    server.linearizable().await?;
+    let Login { name, password, source } = login;
+    let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
+    let (mut claimed, mut revision) = stored_password(server, &name)?;
+    // The name is freed early, because clients may send long names and this call can wait long.
+    drop(name);
+    let passwords = &server.auth.passwords;
+    for _ in 0..ATTEMPTS_MAX {
+        let checking = passwords.is_right(&server.clock, &login_key, &password, claimed.clone());
+        let is_right = with_hash_timeout(server, checking).await?;
+        let Some(StoredUser { name, .. }) = claimed.filter(|_| is_right) else { return Err(AuthRefusal::AuthFailed.into()) };
+        match token_for(server, &name, revision).await {
+            Err(LoginError::Refused(AuthRefusal::OldRevision)) => (claimed, revision) = stored_password(server, &name)?,
+            token => return token,
         }
     }
+    Err(AuthRefusal::OldRevision.into())
+}
 
-    async fn author_of(&self, token: &str) -> Result<Author, LoginError> {
-        let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
-        if self.progress().index() < index {
-            // Another member issued the token, and its entry is not applied here yet. An
-            // uncommitted token is not valid.
-            let reached = self.progress().reached(index);
-            let waited = self.clock().timeout(TOKEN_WAIT.min(self.limits().request_timeout), reached).await;
-            waited.map_err(|_| LoginError::InvalidToken)?;
-        }
-        let key = digest_of(letters);
-        let auth = self.auth();
-        let store = self.state().auth.read();
-        // Authentication may have been disabled during the wait, which removes all tokens.
-        if !store.is_enabled() {
-            return Ok(Author::default());
-        }
-        let found = store.tokens().get(&key).filter(|found| found.index == index).ok_or(LoginError::InvalidToken)?;
-        if !auth.token_expiry.use_token(key, found.renewed, self.clock().now()) {
-            return Err(LoginError::InvalidToken);
-        }
-        Ok(Author { user: found.user.clone(), revision: store.revision() })
+/// Checks a password for a single request, against the users that this member has applied. Issues
+/// no token.
+///
+/// # Errors
+/// Those of [`authenticate`].
+pub(crate) async fn verify_password(server: &ServerHandle, login: Login) -> Result<Author, LoginError> {
+    let Login { name, password, source } = login;
+    let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
+    let (claimed, revision) = stored_password(server, &name)?;
+    let is_right =
+        with_hash_timeout(server, server.auth.passwords.is_right(&server.clock, &login_key, &password, claimed)).await?;
+    if is_right { Ok(Author { user: name, revision }) } else { Err(AuthRefusal::AuthFailed.into()) }
+}
+
+/// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
+/// it was read.
+fn stored_password(server: &ServerHandle, name: &str) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
+    let store = server.state.auth.read();
+    if !store.is_enabled() {
+        return Err(AuthRefusal::NotEnabled);
     }
+    match store.user(name) {
+        Some(user) if user.has_no_password() => Err(AuthRefusal::NoPasswordUser),
+        user => {
+            let claimed = user.map(|user| StoredUser { name: name.to_owned(), hash: user.password_hash().to_vec() });
+            Ok((claimed, store.revision()))
+        }
+    }
+}
 
-    /// Issues a token for a correct password.
-    ///
-    /// # Errors
-    /// See [`LoginError`]. An unknown user takes as long as a wrong password and gets the same
-    /// error.
-    pub async fn authenticate(&self, login: Login) -> Result<IssuedToken, LoginError> {
-        self.linearizable().await?;
-        let Login { name, password, source } = login;
-        let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
-        let (mut claimed, mut revision) = self.stored_password(&name)?;
-        // Freed early, because clients may send long names and this call can wait long.
-        drop(name);
-        let passwords = &self.auth().passwords;
-        for _ in 0..ATTEMPTS_MAX {
-            let checking = passwords.is_right(self.clock(), &login_key, &password, claimed.clone());
-            let is_right = self.with_hash_timeout(checking).await?;
-            let Some(StoredUser { name, .. }) = claimed.filter(|_| is_right) else { return Err(AuthRefusal::AuthFailed.into()) };
-            match self.token_for(&name, revision).await {
-                Err(LoginError::Refused(AuthRefusal::OldRevision)) => (claimed, revision) = self.stored_password(&name)?,
-                token => return token,
+async fn token_for(server: &ServerHandle, name: &str, revision: u64) -> Result<IssuedToken, LoginError> {
+    match &server.auth.tokens {
+        Provider::None => Err(AuthRefusal::AuthFailed.into()),
+        Provider::Jwt(keys) => {
+            if server.state.auth.revision() != revision {
+                return Err(AuthRefusal::OldRevision.into());
             }
+            let token = keys.sign(name, revision, server.clock.unix_millis(), server.clock.now())?;
+            Ok(IssuedToken { token, revision: server.state.store.current_revision() })
         }
-        Err(AuthRefusal::OldRevision.into())
-    }
-
-    /// Checks a password for a single request, against the users that this member has applied. Issues
-    /// no token.
-    ///
-    /// # Errors
-    /// As [`Self::authenticate`].
-    pub(crate) async fn verify_password(&self, login: Login) -> Result<Author, LoginError> {
-        let Login { name, password, source } = login;
-        let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
-        let (claimed, revision) = self.stored_password(&name)?;
-        let is_right =
-            self.with_hash_timeout(self.auth().passwords.is_right(self.clock(), &login_key, &password, claimed)).await?;
-        if is_right { Ok(Author { user: name, revision }) } else { Err(AuthRefusal::AuthFailed.into()) }
-    }
-
-    /// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
-    /// it was read.
-    fn stored_password(&self, name: &str) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
-        let store = self.state().auth.read();
-        if !store.is_enabled() {
-            return Err(AuthRefusal::NotEnabled);
-        }
-        match store.user(name) {
-            Some(user) if user.has_no_password() => Err(AuthRefusal::NoPasswordUser),
-            user => {
-                let claimed = user.map(|user| StoredUser { name: name.to_owned(), hash: user.password_hash().to_vec() });
-                Ok((claimed, store.revision()))
-            }
-        }
-    }
-
-    async fn token_for(&self, name: &str, revision: u64) -> Result<IssuedToken, LoginError> {
-        match &self.auth().tokens {
-            Provider::None => Err(AuthRefusal::AuthFailed.into()),
-            Provider::Jwt(keys) => {
-                if self.state().auth.revision() != revision {
-                    return Err(AuthRefusal::OldRevision.into());
-                }
-                let token = keys.sign(name, revision, self.clock().unix_millis(), self.clock().now())?;
-                Ok(IssuedToken { token, revision: self.store().current_revision() })
-            }
-            Provider::Simple => {
-                let letters = self.auth().random_letters();
-                let digest = Bytes::copy_from_slice(&digest_of(&letters));
-                let expired_index = self.auth().token_expiry.expired_index(self.clock().now());
-                let expired = self.state().auth.read().tokens().renewed_until(expired_index);
-                let issue = TokenIssue { user: name.to_owned(), digest, revision, expired };
-                match self.propose(Command::Auth(AuthCommand::TokenIssue(issue))).await? {
-                    Ok(Reply::TokenIssued { revision, index }) => {
-                        Ok(IssuedToken { token: format!("{letters}.{index}"), revision })
-                    }
-                    Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
-                    Err(Refusal::Auth(refusal)) => Err(refusal.into()),
-                    Err(refusal) => Err(LoginError::Internal(refusal.to_string())),
-                }
+        Provider::Simple => {
+            let letters = server.auth.random_letters();
+            let digest = Bytes::copy_from_slice(&digest_of(&letters));
+            let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
+            let expired = server.state.auth.read().tokens().renewed_until(expired_index);
+            let issue = TokenIssue { user: name.to_owned(), digest, revision, expired };
+            match server.propose(Command::Auth(AuthCommand::TokenIssue(issue))).await? {
+                Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken { token: format!("{letters}.{index}"), revision }),
+                Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
+                Err(Refusal::Auth(refusal)) => Err(refusal.into()),
+                Err(refusal) => Err(LoginError::Internal(refusal.to_string())),
             }
         }
     }
+}
 
-    /// Returns the bcrypt hash of a new password. A separate thread computes it.
-    ///
-    /// # Errors
-    /// When the password is too long, or too many passwords are being hashed.
-    pub(crate) async fn hash_password(&self, password: &str) -> Result<Vec<u8>, LoginError> {
-        self.with_hash_timeout(self.auth().passwords.hash(password)).await
-    }
+/// Returns the bcrypt hash of a new password. A separate thread computes it.
+///
+/// # Errors
+/// When the password is too long, or too many passwords are being hashed.
+pub(crate) async fn hash_password(server: &ServerHandle, password: &str) -> Result<Vec<u8>, LoginError> {
+    with_hash_timeout(server, server.auth.passwords.hash(password)).await
+}
 
-    /// Limits the wait for the password threads. Many users may log in at once.
-    async fn with_hash_timeout<T>(&self, work: impl Future<Output = Result<T, PasswordError>>) -> Result<T, LoginError> {
-        let done = self.clock().timeout(HASH_TIMEOUT, work).await;
-        Ok(done.unwrap_or(Err(PasswordError::Busy))?)
-    }
+/// Limits the wait for the password threads. Many users may log in at once.
+async fn with_hash_timeout<T>(
+    server: &ServerHandle,
+    work: impl Future<Output = Result<T, PasswordError>>,
+) -> Result<T, LoginError> {
+    let done = server.clock.timeout(HASH_TIMEOUT, work).await;
+    Ok(done.unwrap_or(Err(PasswordError::Busy))?)
 }
 
 /// Splits a simple token into its letters and index. Only the canonical form is accepted.
@@ -250,14 +246,6 @@ fn digest_of(letters: &str) -> TokenDigest {
 }
 
 impl Authenticator {
-    /// Checks that the password is short enough for bcrypt.
-    ///
-    /// # Errors
-    /// [`LoginError::PasswordTooLong`].
-    pub(crate) fn check_password(&self, password: &str) -> Result<(), LoginError> {
-        Ok(Passwords::check_length(password)?)
-    }
-
     /// Draws the letters of a new token before the login is proposed. The entry contains only their
     /// digest.
     fn random_letters(&self) -> String {
@@ -271,7 +259,7 @@ mod tests {
 
     use quorate_proto::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
 
-    use super::{super::background_jobs::tests::isolated_server, *};
+    use super::{super::testing::isolated_server, *};
     use quorate_storage::backend::Generation;
 
     /// Regression: a member that was behind rejected the token, although authentication had been
@@ -279,7 +267,7 @@ mod tests {
     #[tokio::test]
     async fn token_is_ignored_when_authentication_is_disabled_during_the_wait() {
         let (server, out) = (isolated_server(), Generation::default());
-        let state = server.state().clone();
+        let state = server.state.clone();
         let change = |command: AuthCommand, user: &str| {
             let author = Author { user: user.into(), revision: state.auth.revision() };
             state.auth.apply(&command, &author, 1, &out).unwrap();
@@ -288,10 +276,10 @@ mod tests {
         change(AuthCommand::UserAdd(AuthUserAddRequest { name, options, ..AuthUserAddRequest::default() }), "");
         change(AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }), "");
         change(AuthCommand::Enable(AuthEnableRequest {}), "");
-        let mut identified = pin!(server.identify(Credentials { token: Some("letters.5"), certificate_name: None }));
+        let mut identified = pin!(identify(&server, Credentials { token: Some("letters.5"), certificate_name: None }));
         assert!(poll_fn(|cx| Poll::Ready(identified.as_mut().poll(cx).is_pending())).await, "its entry is not here yet");
         change(AuthCommand::Disable(AuthDisableRequest {}), "root");
-        server.progress().advance(5, 1);
+        server.progress.advance(5, 1);
         assert_eq!(identified.await, Ok(Author::default()));
     }
 

@@ -35,10 +35,10 @@ use tokio::{
     time::timeout,
 };
 
-pub use crate::server::Stop;
 pub use error::{JoinError, ServeError};
 pub use opening::{OpenedMember, open_member};
 pub use repair::replace_state_and_log;
+pub use tokio_util::sync::CancellationToken;
 
 use self::{
     ports::{BoundPorts, Monitoring, ServingPorts},
@@ -47,10 +47,11 @@ use self::{
 };
 use crate::{
     api::http::log_level::SetLogLevel,
+    clock::now,
     config::ServerConfig,
     listener::{call_metrics, traces::Traces},
     peer::{Outbox, Transport},
-    server::{ServerHandle, agree_on_origin, metrics::Metrics, now, peers_of, publish, run_auto_compaction, run_background_jobs},
+    server::{ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction, run_background_jobs},
 };
 use quorate_storage::data_dir::notes;
 
@@ -83,7 +84,7 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// # Errors
 /// If the member cannot start, or stops because of a fault. All acknowledged writes are on disk
 /// even then.
-pub fn run(mut config: ServerConfig, stop: Stop, hooks: Hooks) -> Result<(), ServeError> {
+pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
     // A damaged member restarts with the flags of its first start. It must not remove the other
     // members then, because it needs them for the repair.
@@ -106,7 +107,13 @@ fn runtime(name: &str, workers: usize) -> Result<Runtime, ServeError> {
     builder.enable_all().build().map_err(ServeError::Runtime)
 }
 
-fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, peers: &Runtime) -> Result<(), ServeError> {
+fn serve(
+    config: &ServerConfig,
+    stop: &CancellationToken,
+    hooks: Hooks,
+    clients: &Runtime,
+    peers: &Runtime,
+) -> Result<(), ServeError> {
     let traces = config.tracing.as_ref().map(Traces::start).transpose()?.map(Arc::new);
     // Joining comes before the ports are bound. Members of a new cluster that start together query
     // each other. An unbound port fails such a query at once. A port that is bound but not served
@@ -142,7 +149,7 @@ fn serve(config: &ServerConfig, stop: &Stop, hooks: Hooks, clients: &Runtime, pe
     let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), clients, peers);
     clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready));
 
-    clients.block_on(stop.wait());
+    clients.block_on(stop.cancelled());
     let ended = shut_down(member, serving, clients);
     if let Some(traces) = monitoring.traces {
         traces.shut_down();
@@ -165,7 +172,7 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime
     });
     member.end_requests();
     clients.block_on(serving.end_peers());
-    if let Some(audit) = member.server().auth().audit()
+    if let Some(audit) = member.server().auth.audit()
         && clients.block_on(timeout(AUDIT_SHUTDOWN, audit.flushed())).is_err()
     {
         tracing::error!("the last lines of the audit log are not written");
@@ -177,14 +184,14 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime
 
 /// Runs work that may take long. Returns `None` if `stop` is triggered first.
 fn unless_stopped<T>(
-    stop: &Stop,
+    stop: &CancellationToken,
     clients: &Runtime,
     work: impl Future<Output = Result<T, ServeError>>,
 ) -> Result<Option<T>, ServeError> {
     clients.block_on(async {
         tokio::select! {
             biased;
-            () = stop.wait() => Ok(None),
+            () = stop.cancelled() => Ok(None),
             done = work => done.map(Some),
         }
     })
@@ -195,10 +202,10 @@ fn unless_stopped<T>(
 /// A member that joined and restarted before it applied its own addition does not know all members.
 /// Until it does, it connects to the members that the flags lead to.
 async fn update_peers(config: ServerConfig, server: ServerHandle, outbox: Arc<Outbox>) {
-    let own = server.identity().member_id;
-    while server.state().members.read().get(own).is_none() {
-        if let Some(found) = joining::find_peers(&config, server.identity()).await {
-            let members = server.state().members.read();
+    let own = server.identity.member_id;
+    while server.state.members.read().get(own).is_none() {
+        if let Some(found) = joining::find_peers(&config, server.identity).await {
+            let members = server.state.members.read();
             outbox.set_peers(peers_of(&members, own, &found));
         }
         tokio::time::sleep(PEERS_RETRY_INTERVAL).await;
@@ -217,12 +224,12 @@ async fn open_for_clients(
     publish(&server, config.name.clone(), config.advertise_client_urls.clone()).await;
     let origin = agree_on_origin(&server, outbox.directories().own_id()).await;
     if let Err(error) = outbox.directories().set_origin(origin).await {
-        return server.report_fault(format!("this member does not belong to its cluster: {error}"));
+        return (server.on_fault)(format!("this member does not belong to its cluster: {error}"));
     }
     if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {
-        return server.report_fault(fault);
+        return (server.on_fault)(fault);
     }
-    let member_id = format!("{:x}", server.identity().member_id);
+    let member_id = format!("{:x}", server.identity.member_id);
     let (name, client_urls) = (&config.name, &config.advertise_client_urls);
     tracing::info!(member_id, name, ?client_urls, "published local member to cluster through raft");
     opened.send_replace(true);

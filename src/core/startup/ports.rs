@@ -12,6 +12,7 @@ use quorate_proto::{
     v3lockpb::lock_server::LockServer,
 };
 use tokio::{runtime::Runtime, sync::watch, task::JoinSet};
+use tokio_util::sync::CancellationToken;
 use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
 use super::{error::ServeError, memory::client_memory_bytes, running_member::RunningMember, tls_files::MemberTls};
@@ -29,24 +30,23 @@ use crate::{
             router::HttpRouter,
         },
         json_gateway::JsonGateway,
-        kv::KvService,
         lease::LeaseService,
         maintenance::MaintenanceService,
         migration::MigrationService,
         reflection::ReflectionService,
         v2::KeysApi,
-        watch::{WatchOptions, WatchService},
+        watch::WatchService,
     },
     config::{ListenUrl, ServerConfig},
-    limits,
     listener::{
-        accept::{self, ConnectionLimits, Listener, Serves},
+        accept::{self, ConnectionLimits, Listener},
         http::HttpService,
         origins::AllowedOrigins,
+        requests::Serves,
         traces::Traces,
     },
     peer,
-    server::{Stop, metrics::Metrics},
+    server::metrics::Metrics,
 };
 
 /// Addresses that are bound but not served yet.
@@ -70,7 +70,7 @@ pub(crate) struct ServingPorts {
     peers: JoinSet<()>,
     /// Stops the listeners for other members. They run longer than those for clients, whose
     /// requests need the other members.
-    close_peers: Stop,
+    close_peers: CancellationToken,
 }
 
 impl ServingPorts {
@@ -81,7 +81,7 @@ impl ServingPorts {
 
     /// Closes the connections of other members and waits for their listeners.
     pub(crate) async fn end_peers(mut self) {
-        self.close_peers.stop();
+        self.close_peers.cancel();
         all_ended(&mut self.peers).await;
     }
 }
@@ -121,14 +121,14 @@ impl BoundPorts {
         config: &ServerConfig,
         member: &RunningMember,
         Monitoring { metrics, traces, set_log_level }: &Monitoring,
-        (ready, stop): (&watch::Receiver<bool>, &Stop),
+        (ready, stop): (&watch::Receiver<bool>, &CancellationToken),
         clients: &Runtime,
         peers: &Runtime,
     ) -> ServingPorts {
-        let mut serving = ServingPorts { clients: JoinSet::new(), peers: JoinSet::new(), close_peers: Stop::new() };
+        let mut serving = ServingPorts { clients: JoinSet::new(), peers: JoinSet::new(), close_peers: CancellationToken::new() };
         let grpc = router(config, member, clients);
         let facts = Arc::new(ServerHealth::new(member.server().clone(), member.watch().clone(), ready.clone()));
-        let connections = ConnectionLimits::new(config, Arc::clone(member.server().response_budget()), client_memory_bytes())
+        let connections = ConnectionLimits::new(config, Arc::clone(&member.server().response_budget), client_memory_bytes())
             .with_traces(config, traces.clone());
         clients.spawn(connections.enforce_limits());
         let mut http = HttpRouter {
@@ -154,7 +154,7 @@ impl BoundPorts {
             let (service, mut ready, stop) = (serve(listener, serves, &http), ready.clone(), stop.clone());
             let when_ready = async move {
                 tokio::select! {
-                    () = stop.wait() => return,
+                    () = stop.cancelled() => return,
                     // The sender is dropped if the member will never be ready.
                     is_ready = ready.wait_for(|ready| *ready) => if is_ready.is_err() { return },
                 }
@@ -165,7 +165,7 @@ impl BoundPorts {
         let (inbound, ids) = member.inbound();
         let (inbound, outbox, close) = (Arc::clone(inbound), Arc::clone(member.outbox()), serving.close_peers.clone());
         let listeners = self.peers.into_iter().map(Listener::into_peer).collect();
-        let until = async move { close.wait().await };
+        let until = async move { close.cancelled().await };
         serving.peers.spawn_on(
             async move {
                 if let Err(error) = peer::serve(listeners, inbound, ids, Some(outbox), peer::AcceptLimits::DEFAULT, until).await {
@@ -180,22 +180,23 @@ impl BoundPorts {
 
 fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> GrpcRouter {
     let server = member.server().clone();
-    let bytes_max = config.max_request_bytes + limits::GRPC_OVERHEAD_BYTES;
-    let options =
-        WatchOptions { progress_interval: config.watch_progress_notify_interval, max_request_bytes: config.max_request_bytes };
+    let bytes_max = server.limits.message_bytes_max();
     let reporter = HealthReporter::new();
     clients.block_on(reporter.set_service_status("", ServingStatus::Serving));
-    let shared = Arc::new(server.clone());
     let leader_loss = {
         let _inside = clients.enter();
-        LeaderLoss::watch(Arc::clone(&shared) as _, config.election_timeout)
+        let node = server.node.clone();
+        LeaderLoss::watch(move || node.status().leader != 0, config.election_timeout)
     };
     let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
     let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());
     GrpcRouter {
         server: server.clone(),
-        kv: KvService::new(server.clone()),
-        watch: WatchService::new(member.watch().clone(), Arc::clone(&shared) as _, Arc::clone(&shared) as _, shared, options),
+        watch: WatchService {
+            server: server.clone(),
+            hub: member.watch().clone(),
+            progress_interval: config.watch_progress_notify_interval,
+        },
         lease: LeaseServer::new(leases).max_decoding_message_size(bytes_max),
         lock: LockServer::new(LockService::new(coordinator.clone())).max_decoding_message_size(bytes_max),
         election: ElectionServer::new(ElectionService::new(coordinator)).max_decoding_message_size(bytes_max),

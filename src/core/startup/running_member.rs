@@ -13,6 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     directories::open_directories,
@@ -24,19 +25,19 @@ use super::{
     upkeep::check_quota,
 };
 use crate::{
-    clock::Clock,
+    clock::{Clock, unix_millis},
     config::ServerConfig,
     limits,
     peer::{Ids, Outbox, Transport},
     security::users::Authenticator,
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
-        RequestLimits, ServerHandle, Stop,
+        RequestLimits, ServerHandle,
         consensus::node_loop::{LoopOptions, group_writer},
         corruption::spawn_scrubber,
         first_proposal_id,
         metrics::Metrics,
-        peers_of, unix_millis,
+        peers_of,
         watch::watch_loop::WatchHandle,
     },
 };
@@ -55,14 +56,14 @@ const REQUEST_TIMEOUT_BASE: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 struct Faults {
     first: Arc<Mutex<Option<String>>>,
-    stop: Stop,
+    stop: CancellationToken,
 }
 
 impl Faults {
     fn report(&self, fault: String) {
         tracing::error!(%fault, "this member stops");
         self.first.lock().get_or_insert(fault);
-        self.stop.stop();
+        self.stop.cancel();
     }
 
     /// Returns a function with which a thread reports its faults.
@@ -126,7 +127,7 @@ impl RunningMember {
     pub(crate) fn start(
         config: &ServerConfig,
         new_member: Option<NewMember>,
-        stop: &Stop,
+        stop: &CancellationToken,
         metrics: &Arc<Metrics>,
         peers: &Handle,
         member_tls: &MemberTls,
@@ -178,7 +179,7 @@ impl RunningMember {
         let Assembly { server, watch, inbound, raft, apply, flusher, watch_loop, hash_jobs } = assembly;
         let flush = flusher.signal.clone();
         let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
-        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits().quota_bytes });
+        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
         let own_urls = config.initial_advertise_peer_urls.clone();
         let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls)
             .with_election_timeout(config.election_timeout);
@@ -189,7 +190,7 @@ impl RunningMember {
         // Set before the threads start that send messages.
         let _ = transport.0.set(Arc::clone(&outbox));
 
-        let raft = raft.spawn(server.node().clone(), faults.reporter()).map_err(ServeError::Runtime)?;
+        let raft = raft.spawn(server.node.clone(), faults.reporter()).map_err(ServeError::Runtime)?;
         watch_loop.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         hash_jobs.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         if let Some(interval) = config.hash_check_interval {
@@ -223,7 +224,7 @@ impl RunningMember {
     pub(crate) fn begin_stop(&self) {
         self.watch.stop();
         if self.is_healthy() {
-            self.server.node().hand_over();
+            self.server.node.hand_over();
         } else {
             self.end_requests();
         }
@@ -234,8 +235,8 @@ impl RunningMember {
     pub(crate) fn end_requests(&self) {
         // Waiting requests end first. Otherwise a write that may be applied could be reported as
         // refused.
-        self.server.pending_requests().close();
-        self.server.node().stop(self.is_healthy());
+        self.server.pending_requests.close();
+        self.server.node.stop(self.is_healthy());
     }
 
     fn is_healthy(&self) -> bool {
@@ -264,7 +265,7 @@ impl RunningMember {
 
 /// Returns the function that stops this member when the others have confirmed its removal. The
 /// function also sets `has_left`.
-fn stop_when_removed(config: &ServerConfig, stop: Stop, has_left: Arc<AtomicBool>) -> OnRemoved {
+fn stop_when_removed(config: &ServerConfig, stop: CancellationToken, has_left: Arc<AtomicBool>) -> OnRemoved {
     let data_dir = config.data_dir.display().to_string();
     Box::new(move || {
         if !has_left.swap(true, Ordering::Relaxed) {
@@ -274,7 +275,7 @@ fn stop_when_removed(config: &ServerConfig, stop: Stop, has_left: Arc<AtomicBool
                  directory away and use 'quorate member add'"
             );
         }
-        stop.stop();
+        stop.cancel();
     })
 }
 

@@ -79,14 +79,14 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
             save(data_dir.clone(), &server).await;
         }
         if let Some(fault) = exclusion(&server) {
-            return server.report_fault(fault);
+            return (server.on_fault)(fault);
         }
     }
 }
 
 fn last_run(server: &ServerHandle) -> LastRun {
-    let others = server.members().into_iter().filter(|member| member.id != server.identity().member_id);
-    LastRun { peers: others.map(|member| (member.id, member.peer_urls)).collect(), quota_bytes: server.limits().quota_bytes }
+    let others = server.members().into_iter().filter(|member| member.id != server.identity.member_id);
+    LastRun { peers: others.map(|member| (member.id, member.peer_urls)).collect(), quota_bytes: server.limits.quota_bytes }
 }
 
 async fn save(data_dir: PathBuf, server: &ServerHandle) {

@@ -108,7 +108,7 @@ impl Cluster {
     fn compare_lists(&mut self, current: &[usize]) {
         let listed_by = |at: &usize| -> Vec<Member> {
             let process = self.members[*at].process.as_ref().expect("all current members run");
-            process.assembly.server.state().members.read().iter().cloned().collect()
+            process.assembly.server.state.members.read().iter().cloned().collect()
         };
         let lists: Vec<_> = current.iter().map(listed_by).collect();
         let Some(first) = lists.first() else { return };
@@ -143,7 +143,7 @@ impl Cluster {
                 users.seen.extend(users_seen(member));
             }
             let process = member.process.as_ref().expect("all current members run");
-            let store = process.assembly.server.store();
+            let store = &process.assembly.server.state.store;
             let hash = hash_kv(store, 0).expect("memory can be read").expect("the present is readable");
             self.history.hashes.push(ObservedHash {
                 member: member.id,
@@ -151,7 +151,7 @@ impl Cluster {
                 compact_revision: hash.compact_revision,
                 hash: hash.hash,
             });
-            let left = process.assembly.server.state().lessor.read().iter().count();
+            let left = process.assembly.server.state.lessor.read().iter().count();
             if left > 0 {
                 self.findings.push(format!("member {} still has {left} leases, although no client renews them", member.id));
             }

@@ -167,7 +167,7 @@ impl Cluster {
         self.check_backup(from);
         let member = &self.members[from];
         let Some(process) = &member.process else { return };
-        let store = process.assembly.server.store();
+        let store = &process.assembly.server.state.store;
         let source = BackendSnapshotSource { backend: Arc::clone(store.backend()), quota_bytes: -1 };
         let number = self.next_transfer;
         match SnapshotSender::open(&source, message, number, CHUNK_BYTES) {
@@ -309,7 +309,7 @@ impl Cluster {
         let sender = &self.members[transfer.from];
         if let Some(process) = sender.process.as_ref().filter(|_| sender.incarnation == transfer.from_incarnation) {
             let is_defragmented = sender.defragmented.is_some_and(|when| when >= transfer.began_at);
-            if ok && is_defragmented && process.assembly.server.store().compact_revision() > transfer.compact_revision {
+            if ok && is_defragmented && process.assembly.server.state.store.compact_revision() > transfer.compact_revision {
                 self.trace.record(self.now, "sender compacted and defragmented", &[transfer.from as u64, transfer.to as u64]);
             }
             process.assembly.inbound.snapshot_sent(to, ok);
@@ -391,7 +391,7 @@ impl Cluster {
     /// defragmented then, or members change.
     fn check_backup(&mut self, at: usize) {
         let Some(process) = &self.members[at].process else { return };
-        if let Err(error) = check_backup(Arc::clone(&process.assembly.server.store().backend().state().durable)) {
+        if let Err(error) = check_backup(Arc::clone(&process.assembly.server.state.store.backend().state().durable)) {
             self.finding(format!("a backup of member {} is wrong: {error}", self.members[at].id));
         }
     }

@@ -119,7 +119,7 @@ impl Cluster {
         self.stopping[at] = true;
         if let Some(process) = &self.members[at].process {
             process.assembly.watch.stop();
-            process.assembly.server.node().stop(true);
+            process.assembly.server.node.stop(true);
             self.settle(at);
         }
     }

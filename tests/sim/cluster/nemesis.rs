@@ -87,7 +87,7 @@ impl Cluster {
 
     /// Returns the term and position of the newest leader.
     pub(super) fn leading(&self) -> Option<(u64, usize)> {
-        let status = |at: usize| self.members[at].process.as_ref().map(|process| process.assembly.server.node().status());
+        let status = |at: usize| self.members[at].process.as_ref().map(|process| process.assembly.server.node.status());
         let leads = |status: &NodeStatus, at: usize| status.leader == self.members[at].id;
         let leading = (0..self.members.len())
             .filter_map(|at| status(at).filter(|status| leads(status, at)).map(|status| (status.term, at)));
@@ -206,7 +206,7 @@ impl Cluster {
     fn transfer_leadership(&mut self, at: usize) -> String {
         let to = self.fault_random.pick(&self.in_use());
         if let Some(process) = &self.members[at].process {
-            process.assembly.server.node().transfer_leader(self.members[to].id);
+            process.assembly.server.node.transfer_leader(self.members[to].id);
             self.settle(at);
         }
         format!("member {} is told to hand leadership to member {}", at + 1, to + 1)

@@ -28,7 +28,7 @@ impl Cluster {
         let mut first = None;
         for process in current.iter().filter_map(|at| self.members[*at].process.as_ref()) {
             let server = &process.assembly.server;
-            let known: Vec<_> = server.state().quotas.read().iter().cloned().collect();
+            let known: Vec<_> = server.state.quotas.read().iter().cloned().collect();
             let counted =
                 first.get_or_insert_with(|| known.iter().map(|quota| count(server, quota.clone()).quota).collect::<Vec<_>>());
             let is_exceeded =
@@ -41,6 +41,6 @@ impl Cluster {
 }
 
 fn count(server: &ServerHandle, quota: Quota) -> PrefixQuotaChange {
-    let view = View::new(server.store().backend().state(), server.store().current_revision());
+    let view = View::new(server.state.store.backend().state(), server.state.store.current_revision());
     PrefixQuotaChange::count(quota, &view).expect("memory can be read")
 }

@@ -30,7 +30,7 @@ impl Cluster {
     pub(super) fn begin_repair(&mut self, at: usize) -> String {
         let on_disk = self.members.iter().filter_map(|member| Some(member.disk.state().ok()?.last.index));
         let in_memory =
-            self.members.iter().filter_map(|member| Some(member.process.as_ref()?.assembly.server.node().status().last_index));
+            self.members.iter().filter_map(|member| Some(member.process.as_ref()?.assembly.server.node.status().last_index));
         let last_index = on_disk.chain(in_memory).max().unwrap_or(0);
         self.crash(at);
         let stopped = (self.members[at].id, self.members[at].incarnation);

@@ -138,7 +138,7 @@ impl Cluster {
             self.trace.record(self.now, "two snapshots within a second", &[at as u64]);
         }
         let process = self.members[at].process.as_ref();
-        if process.is_some_and(|process| process.assembly.server.state().auth.is_enabled()) {
+        if process.is_some_and(|process| process.assembly.server.state.auth.is_enabled()) {
             self.trace.record(self.now, "snapshot with users", &[at as u64]);
         }
     }

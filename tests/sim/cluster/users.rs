@@ -52,7 +52,7 @@ impl Cluster {
     pub(super) fn record_token_use(&mut self, number: usize, member: usize) {
         let Some(process) = &self.members[member].process else { return };
         let Some(users) = &mut self.history.users else { return };
-        let applied = process.assembly.server.progress().index();
+        let applied = process.assembly.server.progress.index();
         let token = self.calls.token(number);
         let elsewhere = token.as_deref().and_then(|token| self.token_issuers.get(token)).is_some_and(|issuer| *issuer != member);
         let (local, life) = (self.members[member].local(self.now), self.token_tracking[member].place);
@@ -74,7 +74,7 @@ impl Cluster {
                 TokenTracking { incarnation: member.incarnation, place: users.token_clocks.len(), ..TokenTracking::default() };
             users.token_clocks.push(TokenClock::default());
         }
-        let (local, applied) = (member.local(self.now), process.assembly.server.progress().index());
+        let (local, applied) = (member.local(self.now), process.assembly.server.progress.index());
         if applied > tracking.applied {
             tracking.applied = applied;
             tracking.unseen.push_back((applied, local));

@@ -23,7 +23,7 @@ use super::{
     },
     Cluster, Event, Phase,
 };
-use quorate_core::parts::{HeaderFacts, RawMessage, WatchMessage, WatchRequests, WatchResponses, spec};
+use quorate_core::parts::{WatchMessage, WatchRequests, WatchResponses, spec};
 use quorate_verify::history::WatchStream;
 
 /// Size above which responses are sent in fragments, if the watch allows it.
@@ -125,8 +125,8 @@ impl Cluster {
         let Some(running) = self.members[member].process.as_mut().filter(serves) else {
             return self.reconnect(at);
         };
-        let current = running.assembly.server.store().current_revision();
-        let compacted = running.assembly.server.store().compact_revision();
+        let current = running.assembly.server.state.store.current_revision();
+        let compacted = running.assembly.server.state.store.compact_revision();
         let watching = self.plan.watching;
         let watcher = &mut self.watchers[at];
         watcher.streams += 1;

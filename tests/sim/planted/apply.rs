@@ -76,12 +76,12 @@ impl ApplyBugs {
 fn report_applied_as_flushed(assembly: &mut Assembly) -> Result<bool, Fault> {
     let installed = assembly.apply.step()?;
     let applied = assembly.apply.applier.lock().applied().clone();
-    assembly.server.node().progress(Progress::Flushed(applied));
+    assembly.server.node.progress(Progress::Flushed(applied));
     Ok(installed)
 }
 
 fn keep_keys_attached(assembly: &mut Assembly) -> Result<bool, Fault> {
-    let state = assembly.server.state();
+    let state = &assembly.server.state;
     let before: Vec<_> = state.lessor.read().iter().map(|(id, lease)| (id, lease.keys())).collect();
     let installed = assembly.apply.step()?;
     let mut lessor = state.lessor.write();
@@ -98,12 +98,11 @@ fn keep_keys_attached(assembly: &mut Assembly) -> Result<bool, Fault> {
 
 fn shorten_leases(assembly: &mut Assembly) -> Result<bool, Fault> {
     let server = &assembly.server;
-    let was_leading = server.leases().is_leading();
+    let was_leading = server.leases.is_leading();
     let installed = assembly.apply.step()?;
-    if !was_leading && let Some(term) = server.leases().leading_term() {
-        let grants: Vec<_> =
-            server.state().lessor.read().iter().map(|(id, _)| Effect::LeaseGranted { id, ttl_secs: 0 }).collect();
-        server.leases().applied(term, &grants, server.clock().now() + ELECTION);
+    if !was_leading && let Some(term) = server.leases.leading_term() {
+        let grants: Vec<_> = server.state.lessor.read().iter().map(|(id, _)| Effect::LeaseGranted { id, ttl_secs: 0 }).collect();
+        server.leases.applied(term, &grants, server.clock.now() + ELECTION);
     }
     Ok(installed)
 }
@@ -111,13 +110,13 @@ fn shorten_leases(assembly: &mut Assembly) -> Result<bool, Fault> {
 fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
     let Ok(task) = assembly.apply.tasks.try_recv() else { return Ok(false) };
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
-        assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(assembly.server.store())))).0;
+        assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store)))).0;
     }
-    let before = assembly.server.store().current_revision();
+    let before = assembly.server.state.store.current_revision();
     let result = run_task(assembly, task);
     assembly.apply.watch = assembly.watch.clone();
     if matches!(result, Ok(true)) {
-        let skipped = before + 1..=assembly.server.store().current_revision();
+        let skipped = before + 1..=assembly.server.state.store.current_revision();
         assembly.watch.publish(skipped.map(|revision| Arc::new(RevisionChanges { revision, changes: Vec::new() })).collect());
     }
     result

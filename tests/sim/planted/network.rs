@@ -39,11 +39,11 @@ pub(crate) fn acknowledge_early(bug: Option<Bug>, process: &Process) {
     }
     let Some(last) = process.writes.last_entry() else { return };
     let server = &process.assembly.server;
-    let status = server.node().status();
+    let status = server.node.status();
     if status.role == Role::Follower && status.term == last.term {
         process.transport.messages.lock().push(wire::Message {
             r#type: message_type::APPEND_RESPONSE,
-            from: server.identity().member_id,
+            from: server.identity.member_id,
             to: status.leader,
             term: last.term,
             index: last.index,

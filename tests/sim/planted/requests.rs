@@ -46,31 +46,30 @@ impl RequestBugs {
     ) -> Result<Option<Answer>, Status> {
         match (bug, call) {
             (Some(Bug::StaleRead), Call::Range(range)) => range.serializable = true,
-            (Some(Bug::ReadsCompacted), Call::Range(range)) if range.revision < server.store().compact_revision() => {
+            (Some(Bug::ReadsCompacted), Call::Range(range)) if range.revision < server.state.store.compact_revision() => {
                 range.revision = 0;
             }
             (Some(Bug::ReadBeforeApplied), Call::Range(range)) if !range.serializable => {
-                range.serializable = server.node().read_index().await.is_ok();
+                range.serializable = server.node.read_index().await.is_ok();
             }
             (Some(Bug::ReadJoinsRound), Call::Range(range)) if !range.serializable => {
                 if let Some(index) = self.join_round(server).await {
-                    server.progress().reached(index).await;
+                    server.progress.reached(index).await;
                     range.serializable = true;
                 }
             }
             (Some(Bug::HalfTransaction), Call::Txn(request)) => return txn_keeping_first_put(server, request).await.map(Some),
             (Some(Bug::RevokeInParts), Call::LeaseRevoke(request)) => {
-                let keys = server.state().lessor.read().get(request.id).map(Lease::keys);
+                let keys = server.state.lessor.read().get(request.id).map(Lease::keys);
                 if let Some([first, _, ..]) = keys.as_deref() {
                     let delete = DeleteRangeRequest { key: first.clone(), ..DeleteRangeRequest::default() };
                     quorate_core::parts::delete_range(server.clone(), root_credentials(), delete).await?;
                 }
             }
             (Some(Bug::RenewedWithoutLeader), Call::LeaseKeepAlive(request)) => {
-                let ttl = server.state().lessor.read().get(request.id).map(|lease| lease.granted_secs);
+                let ttl = server.state.lessor.read().get(request.id).map(|lease| lease.granted_secs);
                 if let Some(ttl) = ttl {
-                    let answer =
-                        LeaseKeepAliveResponse { header: quorate_core::parts::header_at(server, 0), id: request.id, ttl };
+                    let answer = LeaseKeepAliveResponse { header: server.header_at(0), id: request.id, ttl };
                     return Ok(Some(Answer::LeaseKeepAlive(answer)));
                 }
             }
@@ -81,13 +80,13 @@ impl RequestBugs {
 
     /// Returns the read index of a recent round, or of a new round. `None` if the round fails.
     async fn join_round(&self, server: &ServerHandle) -> Option<u64> {
-        let now = server.clock().now();
+        let now = server.clock.now();
         if self.round_started.get().is_none_or(|started| started + TICK <= now) {
             self.round_started.set(Some(now));
             self.round.take();
         }
         let round = Rc::clone(&self.round.borrow());
-        *round.get_or_init(|| async { server.node().read_index().await.ok() }).await
+        *round.get_or_init(|| async { server.node.read_index().await.ok() }).await
     }
 }
 
@@ -102,7 +101,7 @@ pub(crate) fn swap_answers(bug: Option<Bug>, done: &mut [(usize, Outcome)]) {
 }
 
 async fn txn_keeping_first_put(server: &ServerHandle, request: &TxnRequest) -> Result<Answer, Status> {
-    let result = quorate_core::parts::txn(server.clone(), root_credentials(), request.clone()).await;
+    let result = quorate_core::parts::local_txn(server.clone(), root_credentials(), request.clone()).await;
     if let Err(status) = &result
         && matches!(outcome(status), Outcome::Refused(_))
         && let Some(RequestOp { request: Some(Request::RequestPut(put)) }) = request.success.first()

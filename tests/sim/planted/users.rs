@@ -66,7 +66,7 @@ impl UserBugs {
 
     /// Returns the cached permission for a read, if it differs from the current permission.
     fn stale_permission(&self, server: &ServerHandle, author: &Author, range: &RangeRequest) -> Option<bool> {
-        let auth = server.state().auth.read();
+        let auth = server.state.auth.read();
         let read = (auth.user(&author.user)?.roles().to_vec(), range.key.clone(), range.range_end.clone());
         let author = Author { revision: auth.revision(), ..author.clone() };
         let current = auth.check_range(&author, &range.key, &range.range_end).is_ok();
@@ -76,7 +76,7 @@ impl UserBugs {
 
     /// Changes a login so that it succeeds only with the cached password.
     fn accept_old_password(&self, server: &ServerHandle, login: &mut AuthenticateRequest) {
-        let auth = server.state().auth.read();
+        let auth = server.state.auth.read();
         let Some(current) = auth.user(&login.name).and_then(|user| simulated_password(user.password_hash())) else { return };
         let mut passwords = self.passwords.borrow_mut();
         let cached = passwords.entry(login.name.clone()).or_insert_with(|| current.to_owned());

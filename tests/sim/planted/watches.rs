@@ -20,8 +20,7 @@ pub(crate) fn watch_request(bug: Option<Bug>, current: i64, mut request: WatchCr
 
 /// Returns an immediate response to a progress request, whatever the watchers have received.
 pub(crate) fn watch_progress(bug: Option<Bug>, server: &ServerHandle) -> Option<WatchResponse> {
-    let response =
-        || WatchResponse { header: quorate_core::parts::header_at(server, 0), watch_id: -1, ..WatchResponse::default() };
+    let response = || WatchResponse { header: server.header_at(0), watch_id: -1, ..WatchResponse::default() };
     (bug == Some(Bug::ProgressAhead)).then(response)
 }
 

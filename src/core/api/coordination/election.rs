@@ -82,8 +82,8 @@ async fn campaign(client: CallerClient, request: CampaignRequest, mut responder:
             return;
         }
     };
-    // Runs to the end even if the client disconnects. The key may have been created and must be
-    // deleted then.
+    // This runs to its end even if the client disconnects. The key may have been created and must
+    // be deleted then.
     let joined = match queue::join(&client, &entry, value.clone(), lease == 0).await {
         Ok(joined) => joined,
         Err(status) => {

@@ -12,19 +12,22 @@ use quorate_proto::{
 };
 use tonic::{Request, Status};
 
-use super::{
-    super::{kv, lease::LeaseService},
-    error::relayed,
-};
+use super::error::relayed;
 use crate::{
     api::{
-        grpc::{credentials::RequestCredentials, metadata::check_metadata},
+        grpc::{
+            audited::audited,
+            credentials::{RequestCredentials, check_metadata},
+        },
         kv::{
             encoding::{RangeResponse, Response},
-            range::range,
+            range::local_range,
+            txn::local_txn,
+            writes::delete_range,
         },
-        watch::access::WatchAccess,
+        lease::LeaseService,
     },
+    security::audit::Change,
     server::{
         ServerHandle,
         watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
@@ -33,7 +36,8 @@ use crate::{
 };
 use quorate_state::mvcc::KvList;
 
-/// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7.
+/// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7,
+/// `client/v3/concurrency/session.go`.
 const LEASE_TTL_SECS: i64 = 60;
 
 /// A client of this member's own services. Cheap to clone.
@@ -93,7 +97,7 @@ impl CallerClient {
     /// Returns the given lease, or grants a new one if it is 0.
     ///
     /// # Errors
-    /// Same as `LeaseGrant`.
+    /// Those of [`LeaseService::grant`].
     pub(crate) async fn lease_or_new(&self, lease: i64) -> Result<i64, Status> {
         if lease != 0 {
             return Ok(lease);
@@ -105,7 +109,7 @@ impl CallerClient {
     /// Revokes a lease and deletes its keys.
     ///
     /// # Errors
-    /// Same as `LeaseRevoke`.
+    /// Those of [`LeaseService::revoke`].
     pub(crate) async fn revoke(&self, id: i64) -> Result<(), Status> {
         let revoked = self.local.0.leases.revoke(&self.credentials, LeaseRevokeRequest { id }).await;
         revoked.map(|_| ()).map_err(|status| relayed(&status))
@@ -114,18 +118,18 @@ impl CallerClient {
     /// Checks that the caller may read a range.
     ///
     /// # Errors
-    /// Same as `Range`.
+    /// Those of [`RequestCredentials::check_watch`].
     pub(crate) async fn check_read(&self, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
-        self.server().may_watch(&self.credentials, key, range_end).await.map_err(|status| relayed(&status))
+        self.credentials.check_watch(self.server(), key, range_end).await.map_err(|status| relayed(&status))
     }
 
     /// Runs a transaction.
     ///
     /// # Errors
-    /// Same as `Txn`.
+    /// Those of [`local_txn`].
     pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResult, Status> {
         let answer =
-            kv::txn(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
+            local_txn(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
         let ranges = answer.responses.into_iter().filter_map(|op| match op.response {
             Some(Response::Range(range)) => Some(range),
             _ => None,
@@ -140,20 +144,20 @@ impl CallerClient {
     /// Returns the first key of a range.
     ///
     /// # Errors
-    /// Same as `Range`.
+    /// Those of [`local_range`].
     pub(crate) async fn first_key(&self, request: RangeRequest) -> Result<FirstKey, Status> {
         let RangeResponse { header, kvs, .. } =
-            range(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
+            local_range(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
         Ok(FirstKey { header: header.unwrap_or_default(), kv: first(&kvs)? })
     }
 
     /// Deletes a key if it exists.
     ///
     /// # Errors
-    /// Same as `DeleteRange`.
+    /// Those of [`delete_range`].
     pub(crate) async fn delete(&self, key: Bytes) -> Result<ResponseHeader, Status> {
         let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-        let answer = kv::delete_range(self.server().clone(), self.credentials.clone(), request)
+        let answer = audited(delete_range, Change::delete)(self.server().clone(), self.credentials.clone(), request)
             .await
             .map_err(|status| relayed(&status))?;
         Ok(answer.header.unwrap_or_default())
@@ -170,7 +174,7 @@ impl CallerClient {
         start_revision: i64,
         filters: Filters,
     ) -> Result<KeyWatch, WatchEnd> {
-        self.server().may_watch(&self.credentials, &key, &range_end).await.map_err(|_| WatchEnd::Refused)?;
+        self.credentials.check_watch(self.server(), &key, &range_end).await.map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
         requests.create(WatchSpec { key, range_end, start_revision, filters, ..WatchSpec::default() }).await;
         Ok(KeyWatch { client: self.clone(), _requests: requests, responses })
@@ -178,7 +182,7 @@ impl CallerClient {
 
     /// The response header at a revision.
     fn header(&self, revision: i64) -> ResponseHeader {
-        crate::api::grpc::header::at(self.server(), revision).unwrap_or_default()
+        self.server().header_at(revision).unwrap_or_default()
     }
 }
 

@@ -52,8 +52,8 @@ async fn lock(client: CallerClient, request: LockRequest, mut responder: Respond
             return;
         }
     };
-    // Runs to the end even if the client disconnects. The key may have been created and must be
-    // deleted then.
+    // This runs to its end even if the client disconnects. The key may have been created and must
+    // be deleted then.
     let joined = match queue::join(&client, &entry, bytes::Bytes::new(), request.lease == 0).await {
         Ok(joined) => joined,
         Err(status) => {

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
-/// Leaders that may wait for a slow client. It delays only its own stream.
+/// Responses that are queued for a slow client. Such a client delays only its own stream.
 const LEADERS_AHEAD: usize = 1;
 
 type LeaderSender = mpsc::Sender<Result<LeaderResponse, Status>>;
@@ -29,8 +29,8 @@ enum End {
 }
 
 impl End {
-    /// The end after a failed read. As in etcd, the client does not learn why the read was refused.
-    /// It does when it calls `Leader`.
+    /// Returns how the stream ends after a failed read. As in etcd, the stream does not report why
+    /// the read was refused; a call of `Leader` does.
     fn of_read(status: &Status) -> Self {
         Self::Failed(if status.code() == Code::Unknown { CoordinationError::ObserveClosed.into() } else { status.clone() })
     }

@@ -16,7 +16,7 @@ use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// The caller's key in a queue.
 pub(crate) struct Joined {
-    /// From the response to the transaction that created or read the key.
+    /// The header of the transaction that created or read the key.
     pub header: ResponseHeader,
     /// Revision at which the key was created. It determines the position in the queue.
     pub revision: i64,
@@ -29,7 +29,7 @@ pub(crate) struct Joined {
 /// Creates the caller's key in the queue if it does not exist. `with_lease` is for [`leave`].
 ///
 /// # Errors
-/// Same as the store, for example if the lease does not exist. Then no key remains.
+/// Those of a transaction, such as "permission denied" and "lease not found". Then no key remains.
 pub(crate) async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes, with_lease: bool) -> Result<Joined, Status> {
     // Callers without read permission may not join the queue.
     client.check_read(entry.queue.prefix(), entry.queue.end()).await?;
@@ -50,7 +50,7 @@ pub(crate) async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes
 /// Waits until all keys created before `revision` are deleted. May be cancelled at any time.
 ///
 /// # Errors
-/// Same as reads and watchers, and [`ApiError::Stopped`].
+/// Those of a range, "lost watcher" if the caller may not watch, and [`ApiError::Stopped`].
 pub(crate) async fn wait_for_predecessors(client: &CallerClient, queue: &Queue, revision: i64) -> Result<(), Status> {
     loop {
         let predecessor = client.first_key(queue.predecessor(revision)).await?;
@@ -83,7 +83,7 @@ async fn wait_for_deletion(client: &CallerClient, key: Bytes, revision: i64) -> 
 /// if it was deleted.
 ///
 /// # Errors
-/// Same as reads.
+/// Those of a range, such as "permission denied".
 pub(crate) async fn still_queued(
     client: &CallerClient,
     entry: &QueueEntry,

@@ -1,13 +1,22 @@
-//! Serves requests that change something, and writes them to the audit log.
+//! Writes changes to the audit log: one line for each request, with its result or its error.
 //!
-//! The log gets one line for each request: the error for which it was refused, or its result.
-//! Handlers need no code for this. Their checks return errors with `?`.
+//! | function | logs |
+//! |---|---|
+//! | [`audited`] | the error of a handler that fails before it proposes |
+//! | [`check`] | the error of a single check |
+//! | [`propose`] | the outcome of a command |
+//! | [`run`] | the result of an operation that has no command |
 //!
 //! With an audit log, a change runs on a separate task once its checks have passed. It may take
-//! effect even if the client disconnects, and must be logged then too.
+//! effect even if the client disconnects, and must be logged then too. Without an audit log, these
+//! functions only run what they are given.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, cell::Cell};
 
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, Either},
+};
 use tonic::Status;
 
 use super::{credentials::RequestCredentials, error::ApiError};
@@ -20,50 +29,137 @@ use quorate_state::{
     refusal::Refusal,
 };
 
-/// Checks a request, proposes its command, and waits until that is applied here or refused.
-///
-/// `check` returns the caller. The caller's access to keys is checked later, when the command is
-/// applied.
+tokio::task_local! {
+    /// Whether the handler inside [`audited`] has proposed its command, whose outcome is logged.
+    static HAS_PROPOSED: Cell<bool>;
+}
+
+/// Wraps the handler of a write, so that a request that it refuses is logged too.
+pub(crate) fn audited<Q, A, F>(
+    handler: impl Fn(ServerHandle, RequestCredentials, Q) -> F,
+    describe: impl Fn(&Q) -> Change,
+) -> impl Fn(ServerHandle, RequestCredentials, Q) -> Either<F, BoxFuture<'static, Result<A, Status>>>
+where
+    A: Send + 'static,
+    F: Future<Output = Result<A, Status>> + Send + 'static,
+{
+    move |server, credentials, request| {
+        if server.auth.audit().is_none() {
+            return Either::Left(handler(server, credentials, request));
+        }
+        let change = describe(&request);
+        let handling = handler(server.clone(), credentials.clone(), request);
+        Either::Right(Box::pin(HAS_PROPOSED.scope(Cell::new(false), async move {
+            let result = handling.await;
+            if let (Err(refused), false) = (&result, HAS_PROPOSED.with(Cell::get)) {
+                record_refusal(&server, &credentials, &change, refused).await;
+            }
+            result
+        })))
+    }
+}
+
+/// Runs a check that comes before [`propose`], and logs `change` if it fails.
 ///
 /// # Errors
-/// Those of `check`. [`Unavailable`] if the command has no verdict; it may still be applied.
-pub(crate) async fn propose<Q>(
+/// That of `check`.
+pub(crate) async fn check<T, C: Into<Option<Change>>>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
-    request: Q,
-    check: impl AsyncFnOnce(&Q) -> Result<Caller, Status>,
-    to_command: impl FnOnce(Q) -> Command,
-) -> Result<Result<Reply, Refusal>, Status> {
-    let checked = check(&request).await;
-    let command = to_command(request);
-    server.activity().command(credentials.address(), &command);
-    if server.auth().audit().is_none() {
-        return Ok(server.propose_for(&checked?.author, credentials.writes(), command).await?);
+    change: impl FnOnce() -> C,
+    check: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let checked = check.await;
+    if let Err(refused) = &checked {
+        let Some(change) = server.auth.audit().and_then(|_| change().into()) else { return checked };
+        record_refusal(server, credentials, &change, refused).await;
     }
-    let caller = match checked {
-        Ok(caller) => caller,
-        Err(refused) => {
-            if let Some(change) = Change::of_command(&command) {
-                record_refusal(server, credentials, &change, &refused).await;
-            }
-            return Err(refused);
+    checked
+}
+
+/// Proposes a command for `caller`, and waits until it is applied on this member. The caller's
+/// permissions for keys are checked then.
+///
+/// # Errors
+/// The refusal of the state machine. [`Unavailable`] if there is no verdict; the command may still
+/// be applied.
+pub(crate) fn propose(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    caller: Caller,
+    command: Command,
+) -> impl Future<Output = Result<Reply, Status>> {
+    propose_for_verdict(server, credentials, caller, command).map(|outcome| Ok(outcome?.map_err(ApiError::from)?))
+}
+
+/// Does the same as [`propose`], for handlers that tell refusals apart.
+pub(crate) async fn propose_for_verdict(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    caller: Caller,
+    command: Command,
+) -> Result<Result<Reply, Refusal>, Unavailable> {
+    if server.auth.audit().is_none() {
+        return server.propose_for(&caller.author, credentials.writes(), command).await;
+    }
+    // This fails outside of `audited`, where no handler needs to know it.
+    let _ = HAS_PROPOSED.try_with(|has_proposed| has_proposed.set(true));
+    let proposing = propose_and_record(server.clone(), credentials.clone(), caller, command);
+    tokio::spawn(Stages::current().record(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))
+}
+
+/// Checks a request that has no command, and runs it. `check` returns the caller.
+///
+/// # Errors
+/// Those of `check` and `work`.
+pub(crate) async fn run<T: Send + 'static>(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    change: impl Fn() -> Change,
+    check: impl Future<Output = Result<Caller, Status>>,
+    work: impl Future<Output = Result<T, Status>> + Send + 'static,
+) -> Result<T, Status> {
+    let caller = self::check(server, credentials, &change, check).await?;
+    if server.auth.audit().is_none() {
+        return work.await;
+    }
+    let (server, change) = (server.clone(), change());
+    let working = async move {
+        let done = work.await;
+        if let Some(audit) = server.auth.audit() {
+            audit.record(&caller, &change, done.as_ref().map_or_else(Status::message, |_| "ok")).await;
         }
+        done
     };
-    let (server, credentials) = (server.clone(), credentials.clone());
-    let proposing = async move {
-        // Cheap: keys and values are shared.
-        let outcome = server.propose_for(&caller.author, credentials.writes(), command.clone()).await;
-        let (change, verdict) = match &outcome {
-            Ok(Ok(reply)) => (Change::done(&command, reply), verdict_of(reply)),
-            Ok(Err(refusal)) => (Change::of_command(&command), ApiError::from(*refusal).code_and_text().1.into()),
-            Err(unavailable) => (Change::of_command(&command), unknown_outcome(*unavailable)),
-        };
-        if let (Some(change), Some(audit)) = (change, server.auth().audit()) {
-            audit.record(&caller, &change, &verdict).await;
-        }
-        outcome
+    tokio::spawn(Stages::current().record(working.boxed()))
+        .await
+        .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
+}
+
+async fn propose_and_record(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    caller: Caller,
+    command: Command,
+) -> Result<Result<Reply, Refusal>, Unavailable> {
+    // The clone is cheap, because it shares keys and values.
+    let outcome = server.propose_for(&caller.author, credentials.writes(), command.clone()).await;
+    let (change, verdict) = match &outcome {
+        Ok(Ok(reply)) => (Change::done(&command, reply), verdict_of(reply)),
+        Ok(Err(refusal)) => (Change::of_command(&command), ApiError::from(*refusal).code_and_text().1.into()),
+        Err(unavailable) => (Change::of_command(&command), unknown_outcome(*unavailable)),
     };
-    Ok(tokio::spawn(Stages::current().record(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))?)
+    if let (Some(change), Some(audit)) = (change, server.auth.audit()) {
+        audit.record(&caller, &change, &verdict).await;
+    }
+    outcome
+}
+
+async fn record_refusal(server: &ServerHandle, credentials: &RequestCredentials, change: &Change, refused: &Status) {
+    if let Some(audit) = server.auth.audit() {
+        let caller = credentials.caller(server).await.unwrap_or_else(|_| credentials.anonymous_caller(server));
+        audit.record(&caller, change, refused.message()).await;
+    }
 }
 
 /// Text in the audit log for a command with a reply.
@@ -80,57 +176,5 @@ fn unknown_outcome(unavailable: Unavailable) -> Cow<'static, str> {
     match unavailable {
         Unavailable::TooLarge | Unavailable::TooManyRequests | Unavailable::Stopped => text.into(),
         _ => format!("unknown: {text}").into(),
-    }
-}
-
-/// Checks a request that has no command, and runs it. `check` returns the caller.
-///
-/// # Errors
-/// Those of `check` and `work`.
-pub(crate) async fn run<T: Send + 'static>(
-    server: &ServerHandle,
-    credentials: &RequestCredentials,
-    change: impl Fn() -> Change,
-    check: impl Future<Output = Result<Caller, Status>>,
-    work: impl Future<Output = Result<T, Status>> + Send + 'static,
-) -> Result<T, Status> {
-    let caller = self::check(server, credentials, &change, check).await?;
-    if server.auth().audit().is_none() {
-        return work.await;
-    }
-    let (server, change) = (server.clone(), change());
-    let working = async move {
-        let done = work.await;
-        if let Some(audit) = server.auth().audit() {
-            audit.record(&caller, &change, done.as_ref().map_or_else(Status::message, |_| "ok")).await;
-        }
-        done
-    };
-    tokio::spawn(Stages::current().record(working))
-        .await
-        .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
-}
-
-/// Runs a check that comes before [`propose`] or [`run`], and returns its result.
-///
-/// # Errors
-/// That of `check`.
-pub(crate) async fn check<T>(
-    server: &ServerHandle,
-    credentials: &RequestCredentials,
-    change: impl FnOnce() -> Change,
-    check: impl Future<Output = Result<T, Status>>,
-) -> Result<T, Status> {
-    let checked = check.await;
-    if let Err(refused) = &checked {
-        record_refusal(server, credentials, &change(), refused).await;
-    }
-    checked
-}
-
-async fn record_refusal(server: &ServerHandle, credentials: &RequestCredentials, change: &Change, refused: &Status) {
-    if let Some(audit) = server.auth().audit() {
-        let caller = credentials.caller(server).await.unwrap_or_else(|_| credentials.anonymous_caller(server));
-        audit.record(&caller, change, refused.message()).await;
     }
 }

@@ -1,15 +1,17 @@
-//! Authentication and authorization of calls, for all services.
+//! Checks the metadata of calls, identifies their users and checks permissions, for all services.
 //!
-//! A call keeps its credentials ([`RequestCredentials`]) until the point where etcd checks them, so that errors
-//! come in the same order as in etcd. While authentication is off, nothing is checked or copied.
+//! A call keeps its credentials ([`RequestCredentials`]) until the point where etcd checks them, so
+//! that errors come in the same order as in etcd. While authentication is off, nothing is checked
+//! or copied.
 //!
 //! The listener adds what it knows about the client to the extensions of each request:
 //! [`ConnectionInfo`] and the verified certificate.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use http::{Extensions, HeaderMap};
-use tonic::Status;
+use tonic::{Request, Status};
 
 use super::error::ApiError;
 use crate::{
@@ -18,15 +20,18 @@ use crate::{
         tls::PeerCertificate,
         users::{Caller, Source},
     },
-    server::{ReadShare, ServerHandle, WriteQueue, login::Credentials},
+    server::{
+        ReadShare, ServerHandle, Stage, WriteQueue,
+        login::{Credentials, identify},
+    },
 };
 use quorate_state::{
     auth::{AuthStore, Author},
     refusal::AuthRefusal,
 };
 
-/// Metadata that marks calls of the JSON gateway. Their certificate is the gateway's, not the
-/// user's. Source: etcd.
+/// Metadata that marks calls of the JSON gateway. Their certificate is the JSON gateway's, not the
+/// user's. Source: etcd 3.7, `server/auth/store.go`.
 const GATEWAY_METADATA: &str = "grpcgateway-accept";
 
 /// The credentials of a call, and the connection that it came over.
@@ -42,10 +47,10 @@ pub struct RequestCredentials {
 }
 
 impl RequestCredentials {
-    /// The credentials of a unary call. Only the connection while authentication and the audit log
-    /// are off.
+    /// Takes the credentials of a unary call. While authentication and the audit log are off, it
+    /// keeps only the connection.
     pub fn of(server: &ServerHandle, headers: &HeaderMap, extensions: &Extensions) -> Self {
-        if server.state().auth.is_enabled() || server.auth().audit().is_some() {
+        if server.state.auth.is_enabled() || server.auth.audit().is_some() {
             Self::of_stream(headers, extensions)
         } else {
             Self { connection: extensions.get::<Arc<ConnectionInfo>>().cloned(), ..Self::default() }
@@ -75,7 +80,7 @@ impl RequestCredentials {
     /// Identifies the user. The caller has no name if there are no credentials.
     ///
     /// # Errors
-    /// If the token is invalid.
+    /// "Invalid auth token" if the token is unknown or has expired.
     pub async fn caller(&self, server: &ServerHandle) -> Result<Caller, Status> {
         let credentials = Credentials {
             token: self.token.as_deref(),
@@ -83,14 +88,15 @@ impl RequestCredentials {
         };
         let author = match &self.verified {
             Some(author) => Author::clone(author),
-            None => server.identify(credentials).await?,
+            None if !server.state.auth.is_enabled() => Author::default(),
+            None => identify(server, credentials).await?,
         };
         Ok(Caller { author, ..self.anonymous_caller(server) })
     }
 
     /// A caller without a user name. Has the client's address if there is an audit log.
     pub(crate) fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
-        let address = server.auth().audit().and(self.connection.as_ref()).map(|connection| Arc::clone(&connection.address));
+        let address = server.auth.audit().and(self.connection.as_ref()).map(|connection| Arc::clone(&connection.address));
         Caller { author: Author::default(), address }
     }
 
@@ -104,7 +110,7 @@ impl RequestCredentials {
         self.connection.as_ref().map_or("local", |connection| &connection.address)
     }
 
-    /// The connection's part of the long reads.
+    /// Returns the limits for long reads on the client's connection.
     pub fn reads(&self) -> Option<&ReadShare> {
         self.usage().map(|usage| usage.reads())
     }
@@ -119,7 +125,7 @@ impl RequestCredentials {
         self.usage().map(|usage| usage.writes())
     }
 
-    /// The client's address as failed logins are counted.
+    /// Returns the client's address in the form under which failed logins are counted.
     pub fn source(&self) -> Source {
         self.connection.as_ref().map_or_else(Source::default, |connection| connection.source)
     }
@@ -127,24 +133,24 @@ impl RequestCredentials {
     /// Identifies the user and checks permissions with `check`.
     ///
     /// # Errors
-    /// If the token is invalid, or `check` refuses.
+    /// "Invalid auth token", or the refusal of `check`.
     pub async fn authorize(
         &self,
         server: &ServerHandle,
         check: impl FnOnce(&AuthStore, &Author) -> Result<(), AuthRefusal>,
     ) -> Result<Caller, Status> {
-        if !server.state().auth.is_enabled() {
+        if !server.state.auth.is_enabled() {
             return self.caller(server).await;
         }
         let caller = self.caller(server).await?;
-        check(&server.state().auth.read(), &caller.author).map_err(ApiError::from)?;
+        check(&server.state.auth.read(), &caller.author).map_err(ApiError::from)?;
         Ok(caller)
     }
 
     /// Identifies the user. Refuses calls without one while authentication is on.
     ///
     /// # Errors
-    /// Same as [`Self::authorize`].
+    /// "Invalid auth token", or "user name is empty".
     pub(crate) async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_authenticated).await
     }
@@ -152,10 +158,54 @@ impl RequestCredentials {
     /// Identifies the user, who must have the role root.
     ///
     /// # Errors
-    /// Same as [`Self::authorize`].
+    /// Those of [`Self::require_user`], and "permission denied".
     pub(crate) async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_root).await
     }
+
+    /// Checks that the user may watch a range. `range_end` is as in the request.
+    ///
+    /// # Errors
+    /// "Invalid auth token", "user name is empty", or "permission denied".
+    pub(crate) async fn check_watch(&self, server: &ServerHandle, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
+        if server.state.auth.is_enabled() {
+            // The future is boxed, because it would enlarge the task of every watch stream.
+            Box::pin(self.authorize(server, |auth, author| auth.check_range(author, key, range_end))).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Checks the metadata of a request, and splits it into credentials and message.
+///
+/// # Errors
+/// Those of [`check_metadata`].
+pub(crate) fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(RequestCredentials, Q), Status> {
+    Stage::Check.begin();
+    check_metadata(server, request.metadata().as_ref())?;
+    let credentials = RequestCredentials::of(server, request.metadata().as_ref(), request.extensions());
+    Ok((credentials, request.into_inner()))
+}
+
+/// Checks the metadata of a call: the required leader and the client's version.
+///
+/// # Errors
+/// [`ApiError::NoLeader`], [`ApiError::InvalidClientApiVersion`].
+pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Result<(), ApiError> {
+    if let Some(version) = headers.get("client-api-version")
+        && std::str::from_utf8(version.as_bytes()).is_err()
+    {
+        return Err(ApiError::InvalidClientApiVersion);
+    }
+    if requires_leader(headers) && server.node.status().leader == 0 {
+        return Err(ApiError::NoLeader);
+    }
+    Ok(())
+}
+
+/// Whether the client requires the member to have a leader.
+pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
+    headers.get("hasleader").is_some_and(|value| value == "true")
 }
 
 /// Checks that users and roles have not changed since the caller's permissions were checked.
@@ -164,7 +214,7 @@ impl RequestCredentials {
 /// [`ApiError::AuthOldRevision`].
 pub(crate) fn check_auth_unchanged(server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
     let author = &caller.author;
-    if author.revision != 0 && author.revision != server.state().auth.revision() {
+    if author.revision != 0 && author.revision != server.state.auth.revision() {
         return Err(ApiError::AuthOldRevision.into());
     }
     Ok(())

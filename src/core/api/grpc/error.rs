@@ -6,11 +6,12 @@ use tonic::{Code, Status};
 use crate::server::{ServerHandle, Unavailable, login::LoginError};
 use quorate_state::{
     apply::Reply,
+    mvcc::RevisionRefusal,
     refusal::{AuthRefusal, MigrationRefusal, PrefixQuotaRefusal, Refusal},
 };
 use quorate_storage::backend::BackendError;
 
-/// Begins the text of each refusal by the quota of a prefix.
+/// The first words of each error for a write that exceeds a prefix quota.
 pub const PREFIX_QUOTA_EXCEEDED: &str = "quorate: prefix quota exceeded";
 
 /// An error that clients can receive.
@@ -298,6 +299,12 @@ impl From<Refusal> for ApiError {
     }
 }
 
+impl From<RevisionRefusal> for ApiError {
+    fn from(refusal: RevisionRefusal) -> Self {
+        Refusal::from(refusal).into()
+    }
+}
+
 const fn quota_code_and_text(refusal: PrefixQuotaRefusal) -> (Code, &'static str) {
     match refusal {
         PrefixQuotaRefusal::TooManyKeys => {
@@ -376,12 +383,20 @@ impl From<Unavailable> for ApiError {
     }
 }
 
+/// Converts both errors of a read: a fault as [`read_fault`] does, and a refusal to etcd's error.
+pub(crate) fn read_result<T>(
+    server: &ServerHandle,
+    read: Result<Result<T, impl Into<ApiError>>, BackendError>,
+) -> Result<T, Status> {
+    read.map_err(|error| read_fault(server, error))?.map_err(|refusal| refusal.into().into())
+}
+
 /// Reports a failed read of the backend. If the data is damaged, this member stops.
 pub(crate) fn read_fault(server: &ServerHandle, error: BackendError) -> Status {
     tracing::error!(%error, "read failed");
     let status = Status::data_loss(format!("quorate: {error}"));
     if error.is_damage() {
-        server.report_fault(error.to_string());
+        (server.on_fault)(error.to_string());
     }
     status
 }

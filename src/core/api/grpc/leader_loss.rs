@@ -1,13 +1,11 @@
 //! Ends streams when this member has lost its leader.
 //!
 //! This applies to streams with the metadata `hasleader: true`. Their clients, for example those
-//! that renew leases, can then continue at another member. Source: etcd 3.7, for all kinds of
-//! streams.
+//! that renew leases, can then continue at another member. This holds for all kinds of streams.
 
 use std::{
     future::Future,
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -21,16 +19,12 @@ use tokio::{
 };
 use tonic::{Status, body::Body};
 
-use super::{error::ApiError, header::LeaderWatch, unary::GrpcBody};
+use super::{error::ApiError, unary::GrpcBody};
 use crate::clock;
 
-/// Streams end after this number of polls in a row without a leader. Source: etcd 3.7.
+/// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,
+/// `server/etcdserver/api/v3rpc/interceptor.go`.
 const LEADERLESS_POLLS_MAX: u32 = 3;
-
-/// Whether the client requires the member to have a leader.
-pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
-    headers.get("hasleader").is_some_and(|value| value == "true")
-}
 
 /// Notifies streams of the loss of the leader. Clones receive the same notifications.
 #[derive(Clone)]
@@ -39,7 +33,7 @@ pub(crate) struct LeaderLoss(watch::Receiver<u64>);
 impl LeaderLoss {
     /// Starts a task that checks for a leader once per election timeout. It ends when all clones
     /// are dropped.
-    pub(crate) fn watch(leader: Arc<dyn LeaderWatch>, election_timeout: Duration) -> Self {
+    pub(crate) fn watch(has_leader: impl Fn() -> bool + Send + 'static, election_timeout: Duration) -> Self {
         let (losses, seen) = watch::channel(0);
         tokio::spawn(async move {
             let mut polls = interval_at((clock::now() + election_timeout).into(), election_timeout);
@@ -47,7 +41,7 @@ impl LeaderLoss {
             let mut leaderless = 0;
             while !losses.is_closed() {
                 polls.tick().await;
-                leaderless = if leader.has_leader() { 0 } else { leaderless + 1 };
+                leaderless = if has_leader() { 0 } else { leaderless + 1 };
                 if leaderless >= LEADERLESS_POLLS_MAX {
                     losses.send_modify(|count| *count += 1);
                 }
@@ -109,19 +103,14 @@ impl HttpBody for LeaderBoundBody {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    };
 
     use http_body_util::{BodyExt, StreamBody};
 
     use super::*;
-
-    struct Member(AtomicBool);
-
-    impl LeaderWatch for Member {
-        fn has_leader(&self) -> bool {
-            self.0.load(Ordering::SeqCst)
-        }
-    }
 
     /// A stream that sends one message and stays open.
     fn stream() -> Body {
@@ -133,19 +122,20 @@ mod tests {
     /// notified.
     #[tokio::test]
     async fn a_stream_ends_when_there_is_no_leader_for_three_election_timeouts() {
-        let member = Arc::new(Member(AtomicBool::new(true)));
-        let loss = LeaderLoss::watch(Arc::clone(&member) as _, Duration::from_millis(10));
+        let has_leader = Arc::new(AtomicBool::new(true));
+        let polled = Arc::clone(&has_leader);
+        let loss = LeaderLoss::watch(move || polled.load(Ordering::SeqCst), Duration::from_millis(10));
         for _ in 0..2 {
             let mut body = loss.end_body_on_loss(stream());
             assert!(body.frame().await.unwrap().unwrap().is_data());
             let quiet = tokio::time::timeout(Duration::from_millis(100), body.frame()).await;
             assert!(quiet.is_err(), "there is a leader");
-            member.0.store(false, Ordering::SeqCst);
+            has_leader.store(false, Ordering::SeqCst);
             let trailers = body.frame().await.unwrap().unwrap().into_trailers().unwrap();
             let status = Status::from_header_map(&trailers).unwrap();
             assert_eq!((status.code(), status.message()), (tonic::Code::Unavailable, "etcdserver: no leader"));
             assert!(body.frame().await.is_none());
-            member.0.store(true, Ordering::SeqCst);
+            has_leader.store(true, Ordering::SeqCst);
         }
     }
 }

@@ -3,32 +3,32 @@
 use std::{
     convert::Infallible,
     future::Future,
+    sync::Arc,
     task::{Context, Poll},
 };
 
-use bytes::Bytes;
 use http::{Request, Response};
-use http_body::Body as HttpBody;
+use http_body_util::BodyExt;
 use quorate_proto::{
     etcdserverpb::{
-        auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
+        RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer,
+        maintenance_server::MaintenanceServer,
     },
     migration::migration_server::MigrationServer,
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
 };
-use tonic::{
-    Status,
-    body::Body,
-    codegen::{Service, StdError},
-};
+use tonic::{Status, body::Body, codegen::Service, server::Grpc};
 use tonic_health::pb::health_server::HealthServer;
+use tonic_prost::ProstCodec;
 
 use super::{
+    audited::audited,
+    credentials::requires_leader,
     error::ApiError,
-    leader_loss::{LeaderLoss, requires_leader},
-    unary::{GrpcBody, HttpFuture},
+    leader_loss::LeaderLoss,
+    unary::{ANY_SIZE, GrpcBody, HttpFuture, NESTED_BYTES_MAX, respond, serve_unary},
 };
 use crate::{
     api::{
@@ -37,21 +37,28 @@ use crate::{
         coordination::{ElectionService, LockService},
         extensions::ExtensionsService,
         health_check::HealthCheck,
-        kv::KvService,
+        kv::{
+            encoding::{PutResponse, RangeStreamResponse},
+            range::range,
+            range_stream,
+            txn::txn,
+            writes::{compact, delete_range, put},
+        },
         lease::LeaseService,
         maintenance::MaintenanceService,
         migration::MigrationService,
         reflection::ReflectionService,
         watch::WatchService,
     },
-    server::ServerHandle,
+    listener::{call_metrics::RequestBody, connection_info::ConnectionInfo},
+    security::audit::Change,
+    server::{ServerHandle, Stage, WAIT_MAX},
 };
 
 /// All services of the client port.
 #[derive(Clone)]
 pub(crate) struct GrpcRouter {
     pub server: ServerHandle,
-    pub kv: KvService,
     pub watch: WatchService,
     pub lease: LeaseServer<LeaseService>,
     pub cluster: ClusterServer<ClusterService>,
@@ -66,11 +73,7 @@ pub(crate) struct GrpcRouter {
     pub leader_loss: LeaderLoss,
 }
 
-impl<B> Service<Request<B>> for GrpcRouter
-where
-    B: HttpBody<Data = Bytes> + Send + 'static,
-    B::Error: Into<StdError> + Send + 'static,
-{
+impl Service<Request<RequestBody>> for GrpcRouter {
     type Response = Response<GrpcBody>;
     type Error = Infallible;
     type Future = HttpFuture;
@@ -80,7 +83,7 @@ where
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<B>) -> HttpFuture {
+    fn call(&mut self, request: Request<RequestBody>) -> HttpFuture {
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
             let status = Status::from(ApiError::NotForLearner);
@@ -89,8 +92,8 @@ where
         let service = path.strip_prefix('/').and_then(|path| path.split_once('/')).map_or("", |(service, _)| service);
         let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
         let answer = match service {
-            "etcdserverpb.KV" => self.kv.call(request),
-            "etcdserverpb.Watch" => by_tonic(self.watch.call(request)),
+            "etcdserverpb.KV" => call_kv(self.server.clone(), request),
+            "etcdserverpb.Watch" => by_tonic(self.watch.clone().serve(request)),
             "etcdserverpb.Lease" => by_tonic(self.lease.call(request)),
             "etcdserverpb.Cluster" => by_tonic(self.cluster.call(request)),
             "etcdserverpb.Auth" => by_tonic(self.auth.call(request)),
@@ -111,10 +114,54 @@ where
     }
 }
 
+/// Passes a call of the KV service to the handler of its method.
+fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
+    match request.uri().path() {
+        "/etcdserverpb.KV/Range" => {
+            serve_unary(request, server, ANY_SIZE, |server, credentials, request| range(server, credentials, request, true))
+        }
+        "/etcdserverpb.KV/Put" | "/etcdserverpb.KV/Txn" if is_flooding(&server, request.extensions()) => {
+            refuse_unread(request.into_body(), server)
+        }
+        "/etcdserverpb.KV/Put" => serve_unary(request, server, ANY_SIZE, audited(put, Change::put)),
+        "/etcdserverpb.KV/DeleteRange" => serve_unary(request, server, ANY_SIZE, audited(delete_range, Change::delete)),
+        "/etcdserverpb.KV/Txn" => serve_unary(request, server, NESTED_BYTES_MAX, txn),
+        "/etcdserverpb.KV/Compact" => serve_unary(request, server, ANY_SIZE, audited(compact, Change::compact)),
+        "/etcdserverpb.KV/RangeStream" => {
+            let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
+                .apply_max_message_size_config(Some(server.limits.message_bytes_max()), Some(usize::MAX));
+            by_tonic(async move { Ok(grpc.server_streaming(range_stream::Method(server), request).await) })
+        }
+        _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
+    }
+}
+
+/// Whether the connection has so many waiting writes that another one would time out. With an audit
+/// log this is never true, because a request must be decoded to be logged.
+fn is_flooding(server: &ServerHandle, extensions: &http::Extensions) -> bool {
+    server.write_admission.waiting() > 0
+        && server.auth.audit().is_none()
+        && extensions.get::<Arc<ConnectionInfo>>().is_some_and(|connection| connection.usage.writes().is_full())
+}
+
+/// Refuses a write without decoding it. It waits as long as a decoded write would, so that its
+/// client does not repeat it at once.
+fn refuse_unread(mut body: RequestBody, server: ServerHandle) -> HttpFuture {
+    Box::pin(async move {
+        // The body is discarded, because unread data would block the other calls of the connection.
+        while body.frame().await.is_some_and(|frame| frame.is_ok()) {}
+        Stage::Admission.begin();
+        server.clock.sleep(WAIT_MAX).await;
+        server.metrics.writes_refused.inc();
+        Ok(respond::<PutResponse>(Err(ApiError::TooManyRequests.into())).map(GrpcBody::Unary))
+    })
+}
+
 /// Whether a learner may serve the method. It serves only its own, possibly outdated data, and its
 /// status.
 ///
-/// [`crate::api::kv::range::range`] refuses linearizable ranges on a learner. Source: etcd 3.7.
+/// [`range`] refuses linearizable ranges on a learner. Source: etcd 3.7,
+/// `server/etcdserver/api/v3rpc/util.go`.
 fn may_serve_as_learner(path: &str) -> bool {
     matches!(path, "/etcdserverpb.KV/Range" | "/etcdserverpb.Maintenance/Status" | "/etcdserverpb.Maintenance/Snapshot")
 }

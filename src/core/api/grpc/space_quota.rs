@@ -1,4 +1,4 @@
-//! The storage quota: what a request costs, and the NOSPACE alarm.
+//! Checks that a write fits the space quota and the disk, and raises the NOSPACE alarm.
 
 use std::time::Duration;
 
@@ -8,47 +8,81 @@ use quorate_proto::etcdserverpb::{
 use tonic::Status;
 
 use super::error::{ApiError, read_fault};
-use crate::server::{ServerHandle, Space};
+use crate::server::{ServerHandle, disk::space::uncounted_bytes};
 use quorate_state::{alarm::AlarmKind, apply::Command};
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
-/// Cost of a lease. Source: etcd.
+/// Bytes that a lease counts against the space quota. Source: etcd 3.7, `server/storage/quota.go`.
 pub(crate) const LEASE_COST_BYTES: usize = 64;
-/// Cost of a put besides its key and value. Source: etcd.
+/// Bytes that a put counts besides its key and value. Source: etcd 3.7, `server/storage/quota.go`.
 pub(crate) const PUT_COST_BYTES: usize = 256;
+/// Bytes on disk for each byte of new data: the log has it too, and pages are not full.
+const DISK_BYTES_PER_BYTE: u64 = 3;
 
-/// Checks that the quota has space for `cost` bytes. If not, raises the NOSPACE alarm for this
-/// member.
+/// Checks that there is space for `cost` bytes. If the space quota is full, it raises the NOSPACE
+/// alarm for this member.
 ///
 /// # Errors
-/// [`ApiError::NoSpace`].
+/// [`ApiError::NoSpace`], or [`ApiError::TooManyRequests`] if flushes are too slow to find out.
 pub(crate) async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
-    if server.space_for(cost, 0) == Space::Enough {
+    if space_for(server, cost, 0) == Space::Enough {
         return Ok(());
     }
-    // In a box, so that other requests need no space for it.
+    // The future of this rare case is boxed, so that it does not enlarge the future of every write.
     Box::pin(check_short_space(server, cost)).await
 }
 
+/// Whether there is space for a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Space {
+    Enough,
+    /// It depends on the size that the changes in memory will have on disk.
+    UnknownUntilFlush,
+    QuotaFull,
+    DiskFull,
+}
+
+/// Checks the space for a write of this size. `uncounted` bytes in use do not count for the space
+/// quota.
+fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
+    if cost == 0 {
+        return Space::Enough;
+    }
+    let (cost, in_memory) = (cost as u64, server.state.store.backend().unflushed_bytes() as u64);
+    let of_quota = server.limits.space_quota().saturating_sub(server.flush.disk_sizes().in_use.saturating_sub(uncounted as u64));
+    let of_disk = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
+    if cost >= of_quota {
+        Space::QuotaFull
+    } else if cost >= of_disk {
+        Space::DiskFull
+    } else if cost + in_memory >= of_quota.min(of_disk) {
+        Space::UnknownUntilFlush
+    } else {
+        Space::Enough
+    }
+}
+
+/// Decides about a write that may not fit, after a flush if the changes in memory matter.
 async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
-    let uncounted = server.uncounted_bytes().await.map_err(|error| read_fault(server, error))?;
-    let (own, deadline) = (server.identity().member_id, server.clock().now() + server.limits().request_timeout);
-    while server.clock().now() < deadline {
-        match server.space_for(cost, uncounted) {
+    let uncounted = uncounted_bytes(server).await.map_err(|error| read_fault(server, error))?;
+    let (own, deadline) = (server.identity.member_id, server.clock.now() + server.limits.request_timeout);
+    while server.clock.now() < deadline {
+        match space_for(server, cost, uncounted) {
             Space::Enough => return Ok(()),
             Space::UnknownUntilFlush => {
                 // The changes may belong to a batch that is still being applied.
-                server.clock().sleep(FLUSH_PAUSE).await;
+                server.clock.sleep(FLUSH_PAUSE).await;
                 server.flush_applied().await?;
             }
             Space::DiskFull => {
-                // The log may hold the space. It is cut only together with a new entry.
+                // Old log entries may be what fills the disk. The log is cut only when an entry is
+                // added, so this proposes a command without effect.
                 server.propose(Command::Alarm(AlarmRequest::default())).await?.map_err(ApiError::from)?;
                 return Err(ApiError::NoSpace.into());
             }
             Space::QuotaFull => {
-                if !server.state().alarms.read().has(AlarmKind::NoSpace, own) {
+                if !server.state.alarms.read().has(AlarmKind::NoSpace, own) {
                     server.set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own).await;
                 }
                 return Err(ApiError::NoSpace.into());
@@ -58,13 +92,13 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
     Err(ApiError::TooManyRequests.into())
 }
 
-/// Cost of a put.
+/// Returns the bytes that a put counts against the space quota.
 pub(crate) fn put_cost(request: &PutRequest) -> usize {
     PUT_COST_BYTES + request.key.len() + request.value.len()
 }
 
-/// Cost of a transaction: that of its larger branch. Source: etcd 3.7, including nested
-/// transactions.
+/// Returns the cost of the larger branch of a transaction, including nested transactions. Source:
+/// etcd 3.7, `server/storage/quota.go`.
 pub(crate) fn txn_cost(request: &TxnRequest) -> usize {
     let cost = |ops: &[RequestOp]| {
         ops.iter()

@@ -13,36 +13,67 @@ use std::{
 };
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use http::{HeaderMap, HeaderValue, Response};
+use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use prost::Message;
 use tokio::sync::Semaphore;
 use tonic::{Code, Status, codegen::StdError};
 
-use super::blocking::run_blocking;
+use super::{
+    blocking::run_blocking,
+    credentials::{RequestCredentials, check_metadata},
+};
 use crate::{
     api::kv::range_parts::RangeParts,
-    server::{Reservation, Unavailable},
+    listener::call_metrics::RequestBody,
+    server::{Reservation, ServerHandle, Stage, Unavailable},
 };
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
 /// The `inline_max` for flat messages. Even large ones are decoded quickly.
 pub(crate) const ANY_SIZE: usize = usize::MAX;
-/// The `inline_max` for messages that may contain any number of others. An empty operation takes 2
-/// bytes encoded and 140 bytes decoded.
+/// The `inline_max` for messages that may contain any number of others, such as transactions.
+/// Decoding them takes much more time and memory than their size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
 /// Large messages that may wait to be decoded.
 const DECODES_WAITING_MAX: usize = 256;
 
+/// Serves a unary call: checks its metadata, reads its message, runs `handler` and responds.
+///
+/// A message above `inline_max` bytes is decoded on a blocking thread.
+pub(crate) fn serve_unary<Q, A, F>(
+    request: Request<RequestBody>,
+    server: ServerHandle,
+    inline_max: usize,
+    handler: impl FnOnce(ServerHandle, RequestCredentials, Q) -> F + Send + 'static,
+) -> HttpFuture
+where
+    Q: Message + Default + 'static,
+    A: UnaryResponse + 'static,
+    F: Future<Output = Result<A, Status>> + Send + 'static,
+{
+    Box::pin(async move {
+        let (head, body) = request.into_parts();
+        let answer = async {
+            check_metadata(&server, &head.headers)?;
+            let request = read_message(&head.headers, body, server.limits.message_bytes_max(), inline_max).await?;
+            Stage::Check.begin();
+            let credentials = RequestCredentials::of(&server, &head.headers, &head.extensions);
+            handler(server, credentials, request).await
+        };
+        Ok(respond(answer.await).map(GrpcBody::Unary))
+    })
+}
+
 /// Reads the single message of a request.
 ///
-/// A message above `inline_max` bytes is decoded by [`decode_aside`].
+/// A message above `inline_max` bytes is decoded by [`decode_blocking`].
 ///
 /// # Errors
-/// Same as gRPC for Go, if the message is larger than `bytes_max`, incomplete, compressed or
-/// malformed.
-pub(crate) async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
+/// `ResourceExhausted` above `bytes_max`, `Unimplemented` for a compression, and `Internal` if the
+/// message is incomplete or malformed. The texts are those of gRPC for Go.
+async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
 where
     B: Body<Data = Bytes, Error: Into<StdError>>,
     Q: Message + Default + 'static,
@@ -51,22 +82,22 @@ where
     let is_large = bytes.len() > inline_max;
     let decode =
         move || Q::decode(bytes).map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")));
-    if is_large { decode_aside(decode).await } else { decode() }
+    if is_large { decode_blocking(decode).await } else { decode() }
 }
 
-/// Decodes a large message on a thread for blocking work, one at a time. So small requests do not
-/// wait, and the memory for decoding is limited.
+/// Decodes a large message on a blocking thread, one at a time. So small requests do not wait, and
+/// the memory for decoding is limited.
 ///
 /// # Errors
 /// Those of `decode`, and "too many requests" above [`DECODES_WAITING_MAX`].
-pub(crate) async fn decode_aside<T: Send + 'static>(
+pub(crate) async fn decode_blocking<T: Send + 'static>(
     decode: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
     static LARGE_DECODE: Semaphore = Semaphore::const_new(1);
     static WAITING: Semaphore = Semaphore::const_new(DECODES_WAITING_MAX);
     let _place = WAITING.try_acquire().map_err(|_| Unavailable::TooManyRequests)?;
     let turn = LARGE_DECODE.acquire().await.expect("the semaphore is never closed");
-    // The thread keeps the turn, also if the client gives up.
+    // The thread holds the permit until it is done, even if the client disconnects.
     run_blocking(move || Ok((decode()?, turn))).await.map(|(decoded, _)| decoded)
 }
 
@@ -259,7 +290,8 @@ impl Body for UnaryBody {
         !self.with_trailers
     }
 
-    /// Exact if the whole body is in memory. The transport counts it then.
+    /// Returns the exact size if the whole body is in memory. The listener then counts it as
+    /// unread.
     fn size_hint(&self) -> SizeHint {
         if self.parts.is_some() {
             return SizeHint::default();

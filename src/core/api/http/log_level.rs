@@ -1,6 +1,7 @@
 //! `PUT /config/local/log` with `{"Level":"DEBUG"}`: changes the log level until the next start.
 //!
-//! Source: etcd 3.4. Unlike there, it needs the role root while authentication is on.
+//! Source: etcd 3.4, `etcdserver/api/etcdhttp/base.go`. Unlike in etcd, it needs the role root
+//! while authentication is on.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +16,7 @@ use crate::{
     api::grpc::credentials::RequestCredentials,
     config::LogLevel,
     listener::{
-        accept::OutgoingBody,
+        body::OutgoingBody,
         http::{Body, JSON, complete, failure},
     },
     server::ServerHandle,

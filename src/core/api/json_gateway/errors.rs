@@ -1,4 +1,5 @@
-//! Errors of the gateway: the HTTP status for each gRPC code, and the body. Same as in etcd 3.7.
+//! Errors of the JSON gateway: the HTTP status for each gRPC code, and the body. Both are those of
+//! the library grpc-gateway, which etcd uses.
 
 use http::{HeaderValue, Response, StatusCode, header::WWW_AUTHENTICATE};
 use serde::Serialize;
@@ -67,4 +68,9 @@ fn http_status(code: Code) -> StatusCode {
         Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,
     }
+}
+
+/// Returns the error for a response that cannot be decoded. This would be a bug in this program.
+pub(crate) fn undecodable(error: impl std::fmt::Display) -> Status {
+    Status::internal(format!("quorate: {error}"))
 }

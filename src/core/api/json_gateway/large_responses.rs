@@ -2,15 +2,15 @@
 //! client reads.
 //!
 //! A response may have hundreds of megabytes, and its JSON even more. So the JSON is never complete
-//! in memory. Some whole fields of an encoded message are a message of the same type, and the
-//! elements of a list are separate fields. So the JSON of the pieces can be joined:
+//! in memory. In protobuf, any run of whole fields is itself a valid message of the same type, and
+//! each element of a list is a separate field. So the JSON of the pieces can be joined:
 //!
 //! ```text
 //! {"header":{…},"kvs":[…,…   ,…,…   ,…   ],"count":"9"   }
 //! ```
 //!
-//! A field that is itself a large message, such as a range in a transaction, is converted in the same
-//! way, one [`Level`] deeper.
+//! A field that is itself a large message, such as a range in a transaction, is converted in the
+//! same way, one [`Level`] deeper.
 
 use std::{
     mem,
@@ -25,12 +25,12 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use tonic::Status;
 
 use super::{
+    errors::undecodable,
     responses::{join, poll_data},
-    undecodable,
 };
 use crate::{
     listener::{
-        accept::BoxError,
+        body::BoxError,
         connections::{ConnectionUsage, UnreadCharge},
     },
     message_json::{MessageType, Style},
@@ -45,7 +45,7 @@ pub(crate) struct LargeResponse<B> {
     levels: Vec<Level>,
     /// The rest of the response.
     rest: B,
-    /// The connection of the client, and what the response takes there.
+    /// The connection of the client, and the memory that is charged to it for this response.
     usage: Option<Arc<ConnectionUsage>>,
     unread: Option<UnreadCharge>,
     /// Other tasks run between two pieces.
@@ -107,8 +107,8 @@ impl Level {
         Ok(None)
     }
 
-    /// Writes what stands between the last field and this one. Returns `false` if the field continues
-    /// the list before it.
+    /// Writes what stands between the last field and this one. Returns `false` if the field
+    /// continues the list before it.
     fn separate(&mut self, number: u32, json: &mut Vec<u8>) -> bool {
         let text: &[u8] = match self.list {
             Some(list) if list == number => b",",

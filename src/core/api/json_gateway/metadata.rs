@@ -1,4 +1,5 @@
-//! Headers of HTTP requests as metadata of gRPC calls. Same as in etcd 3.7.
+//! Converts headers of HTTP requests to metadata of gRPC calls, as the library grpc-gateway does in
+//! etcd.
 //!
 //! | header | metadata |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The OpenAPI document of the gateway, made from the descriptors of the client API.
+//! The OpenAPI document of the JSON gateway, made from the descriptors of the client API.
 //!
 //! The server returns it at [`PATH`], and `docs/openapi.json` has a copy, which
 //! `quorate generate all` writes.

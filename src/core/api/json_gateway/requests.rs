@@ -15,7 +15,7 @@ use tonic::Status;
 use super::object_scanner::ObjectScanner;
 use crate::{
     listener::{
-        accept::BoxError,
+        body::BoxError,
         unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
     },
     message_json::MessageType,
@@ -24,8 +24,8 @@ use crate::{
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 pub(crate) const PREFIX_BYTES: usize = 5;
 
-/// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of its
-/// JSON. The largest transaction has fewer values.
+/// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of
+/// its JSON. The largest transaction has fewer values.
 const VALUES_MAX: usize = 500_000;
 
 /// Encodes a JSON object as a gRPC message.
@@ -56,7 +56,7 @@ pub(crate) struct JsonMessages<B> {
     buffer: BytesMut,
     scanner: ObjectScanner,
     bytes_max: usize,
-    /// Between the objects of a stream, any time may pass.
+    /// Whether the body is a stream, which may pause between its objects without a limit.
     is_stream: bool,
     unfinished: Arc<UnfinishedRequests>,
     waiting: Option<UnfinishedRequest>,
@@ -93,7 +93,8 @@ impl<B> JsonMessages<B> {
 }
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
-    /// Waits for the end of the body, or for more than blanks. The caller holds `held_bytes` meanwhile.
+    /// Waits until the body ends or has data other than white space. `held_bytes` is the memory
+    /// that the caller holds meanwhile, which counts as an unfinished request.
     pub(crate) async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
         poll_fn(|cx| {
             while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {

@@ -11,7 +11,7 @@ use http::Response;
 use http_body::Body;
 use tonic::{Code, Status};
 
-use super::{requests::PREFIX_BYTES, undecodable};
+use super::{errors::undecodable, requests::PREFIX_BYTES};
 
 /// The response of a unary call, of which the beginning has arrived.
 pub(crate) struct UnaryResponse<B> {

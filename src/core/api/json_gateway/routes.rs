@@ -1,4 +1,5 @@
-//! The paths of the gateway, and the method of the client API behind each. Same as in etcd 3.7.
+//! The paths of the JSON gateway, and the method of the client API behind each. Source: etcd 3.7,
+//! `api/etcdserverpb/gw/rpc.pb.gw.go`.
 
 use std::{collections::HashMap, sync::LazyLock};
 
@@ -81,7 +82,8 @@ impl Route {
     }
 }
 
-/// Removes the version from the beginning of a path. `None` if the path is not for the gateway.
+/// Removes the version from the beginning of a path. `None` if the path is not for the JSON
+/// gateway.
 pub(crate) fn strip_version(path: &str) -> Option<&str> {
     path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"))
 }

@@ -4,72 +4,29 @@
 //! The status of the HTTP response depends on the first message, so the response begins with it.
 
 use std::{
-    future::poll_fn,
     pin::Pin,
     task::{Context, Poll, ready},
 };
 
 use bytes::Bytes;
-use http::{Response, StatusCode, request::Parts};
 use http_body::{Body as HttpBody, Frame};
-use http_body_util::Full;
-use tokio::{
-    sync::oneshot,
-    time::{Sleep, sleep},
-};
+use tokio::{sync::oneshot, time::Sleep};
 use tonic::Status;
 
 use super::{
-    JsonGateway,
-    errors::stream_error_line,
+    errors::{stream_error_line, undecodable},
     metadata,
     requests::{self, JsonMessages},
     responses::GrpcMessages,
-    routes::Route,
-    streamed, undecodable,
 };
 use crate::{
     api::grpc::unary::GrpcBody,
-    listener::{
-        accept::BoxError,
-        call_metrics::ResponseBody,
-        http::{Body, JSON, complete},
-    },
+    listener::{body::BoxError, call_metrics::ResponseBody},
     message_json::{MessageType, Style},
 };
 
-impl JsonGateway {
-    /// Calls a method that returns a stream.
-    pub(super) async fn stream<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
-    where
-        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
-        let deadline = metadata::timeout(&head.headers)?.map(|within| Box::pin(sleep(within)));
-        let (failed, request_error) = oneshot::channel();
-        let response = if route.method.takes_stream {
-            let messages = self.json_messages(body, true);
-            let requests = RequestStream { messages, kind: route.method.request.clone(), failed: Some(failed) };
-            self.call(route, head, requests).await
-        } else {
-            let request = self.read_request(route, head, body).await?;
-            self.call(route, head, Full::new(request)).await
-        };
-        let mut lines = Lines {
-            responses: GrpcMessages::new(response),
-            kind: route.method.response.clone(),
-            request_error: Some(request_error),
-            incomplete: None,
-            deadline,
-        };
-        let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
-            return Ok(complete(StatusCode::OK, JSON, Bytes::new()));
-        };
-        Ok(streamed(LineBody { first: Some(first), rest: Some(lines) }))
-    }
-}
-
 /// Why the requests of a stream ended.
-enum RequestError {
+pub(super) enum RequestError {
     /// The client must be notified at once.
     Malformed(Status),
     /// The body ended within a JSON object. As in etcd, responses to earlier requests continue.
@@ -77,11 +34,11 @@ enum RequestError {
 }
 
 /// JSON objects as the body of a gRPC request.
-struct RequestStream<B> {
-    messages: JsonMessages<B>,
-    kind: MessageType,
+pub(super) struct RequestStream<B> {
+    pub messages: JsonMessages<B>,
+    pub kind: MessageType,
     /// `None` after an error.
-    failed: Option<oneshot::Sender<RequestError>>,
+    pub failed: Option<oneshot::Sender<RequestError>>,
 }
 
 impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin> HttpBody for RequestStream<B> {
@@ -108,18 +65,18 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin> HttpBody for Requ
 }
 
 /// The responses of a stream, each as a line of JSON.
-struct Lines {
-    responses: GrpcMessages<ResponseBody<GrpcBody>>,
-    kind: MessageType,
+pub(super) struct Lines {
+    pub responses: GrpcMessages<ResponseBody<GrpcBody>>,
+    pub kind: MessageType,
     /// `None` when there will be no error.
-    request_error: Option<oneshot::Receiver<RequestError>>,
-    incomplete: Option<Status>,
+    pub request_error: Option<oneshot::Receiver<RequestError>>,
+    pub incomplete: Option<Status>,
     /// The end of the time that the client has set.
-    deadline: Option<Pin<Box<Sleep>>>,
+    pub deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl Lines {
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready()) {
             return Poll::Ready(Some(Err(metadata::deadline_exceeded())));
         }
@@ -149,10 +106,10 @@ impl Lines {
 }
 
 /// The body of a stream: the first line, which has already arrived, and the rest.
-struct LineBody {
-    first: Option<Bytes>,
+pub(super) struct LineBody {
+    pub first: Option<Bytes>,
     /// `None` after an error.
-    rest: Option<Lines>,
+    pub rest: Option<Lines>,
 }
 
 impl HttpBody for LineBody {

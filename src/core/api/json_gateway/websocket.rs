@@ -2,8 +2,8 @@
 //!
 //! Each message of the client is a JSON object of the request, and each message of the server a
 //! line of the response. Scripts cannot set the header `Authorization`, so the token may also come
-//! as the subprotocol (`new WebSocket(url, ["Bearer", token])`) or in the cookie `token`. Same as
-//! in etcd 3.7.
+//! as the subprotocol (`new WebSocket(url, ["Bearer", token])`) or in the cookie `token`. Source:
+//! etcd 3.7, `server/embed/serve.go`.
 
 use std::{
     convert::Infallible,
@@ -48,9 +48,9 @@ use tokio_tungstenite::{
 };
 use tokio_util::io::InspectReader;
 
-use super::JsonGateway;
+use super::calls::JsonGateway;
 use crate::listener::{
-    accept::BoxError,
+    body::BoxError,
     connection_info::ConnectionInfo,
     connections::ConnectionUsage,
     http::{Body, failure},
@@ -131,7 +131,8 @@ impl JsonGateway {
         let read = async {
             // The buffer keeps the size of the largest message. It counts like an unread response.
             let (mut buffer_bytes, mut _buffer) = (FRAME_BYTES_MAX, None);
-            // Also reads when the call needs no more requests: to answer pings, and to notice the end.
+            // Also reads when the call needs no more requests: to answer pings, and to notice the
+            // end.
             while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
                 if message.len() > buffer_bytes {
                     buffer_bytes = message.len();
@@ -216,7 +217,7 @@ async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage
     }
 }
 
-/// Sends a piece of a message. It counts as unread until the transport has taken it.
+/// Sends a piece of a message. It counts as unread until it is written to the connection.
 async fn send(
     mut data: Bytes,
     mut kind: Data,

@@ -1,7 +1,7 @@
 //! Checks that a transaction writes no key twice.
 //!
 //! Two writes are compared in the innermost list of operations that contains both. They may be in
-//! nested transactions of that list. Source: etcd 3.7.
+//! nested transactions of that list. Source: etcd 3.7, `server/etcdserver/api/v3rpc/key.go`.
 //!
 //! - Two puts of the same key conflict.
 //! - A put and a delete of its key conflict if one of them is directly in that list, or if the

@@ -9,12 +9,17 @@ use prost::{
     DecodeError, Message, Oneof,
     encoding::{DecodeContext, WireType, skip_field},
 };
-use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_proto::etcdserverpb::{CompactionResponse, ResponseHeader};
+use tonic::Status;
 
+use crate::api::grpc::unary::{UnaryBody, UnaryResponse, body_from_pieces, encode_body};
 use quorate_state::{
     apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
     mvcc::{KVS_FIELD, KvList},
 };
+
+/// From this size on, sending records in separate frames is cheaper than copying them once more.
+const SEPARATE_FRAME_BYTES: usize = 64 * 1024;
 
 /// Same as the generated message, but with the records as a [`KvList`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -153,7 +158,7 @@ impl TxnResponse {
 
 impl From<OpReply> for ResponseOp {
     /// Headers inside a transaction contain only the revision. That of a nested transaction is
-    /// empty. Source: etcd 3.7.
+    /// empty. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
     fn from(reply: OpReply) -> Self {
         let header = |revision| Some(ResponseHeader { revision, ..ResponseHeader::default() });
         let response = match reply {
@@ -163,6 +168,36 @@ impl From<OpReply> for ResponseOp {
             OpReply::Txn(reply) => Response::Txn(TxnResponse::new(header(0), reply)),
         };
         Self { response: Some(response) }
+    }
+}
+
+impl UnaryResponse for RangeResponse {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        if self.kvs.frames().len() < SEPARATE_FRAME_BYTES { encode_body(&self) } else { body_from_pieces(self.into_pieces()) }
+    }
+}
+
+impl UnaryResponse for PutResponse {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        encode_body(&self)
+    }
+}
+
+impl UnaryResponse for DeleteRangeResponse {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        encode_body(&self)
+    }
+}
+
+impl UnaryResponse for TxnResponse {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        encode_body(&self)
+    }
+}
+
+impl UnaryResponse for CompactionResponse {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        encode_body(&self)
     }
 }
 

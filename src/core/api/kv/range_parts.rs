@@ -21,8 +21,8 @@ use crate::{
     server::{PinnedRecords, ServerHandle},
 };
 
-/// Limits for the size of a part. It doubles while the client reads fast, and is halved otherwise. It
-/// also depends on the free memory.
+/// Limits for the size of a part. It doubles while the client reads fast, and is halved otherwise.
+/// It also depends on the free memory.
 const PART_BYTES_MIN: usize = 64 * 1024;
 const PART_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// A client reads fast if it takes a part within this time.
@@ -38,11 +38,13 @@ pub(crate) struct RangeParts {
     parts: mpsc::Receiver<Part>,
 }
 
-/// A part in the queue counts as unread. Then the transport takes and counts it.
+/// A part and its charge to the connection's unread bytes. The listener charges it anew when it
+/// leaves the queue.
 type Part = (Result<Bytes, Status>, Option<UnreadCharge>);
 
 impl RangeParts {
-    /// Starts to read records that take `bytes` in the response, for a client that uses `usage`.
+    /// Starts a task that reads the records. They take `bytes` in the response, and are charged to
+    /// the connection with this `usage`.
     pub(crate) fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
         let (sender, parts) = mpsc::channel(1);
         tokio::spawn(send_parts(server, usage.cloned(), records, bytes, sender));
@@ -79,7 +81,7 @@ async fn send_parts(
     let _charge = usage.as_ref().map(|usage| usage.charge(records.memory_bytes()));
     let record_bytes = bytes / records.len().max(1) + 1;
     let mut part_bytes = PART_BYTES_MIN;
-    let clock = server.clock();
+    let clock = &server.clock;
     let mut pin_expired = pin!(clock.sleep(PINNED_MAX));
     let mut is_pinned = true;
     while !records.is_empty() {
@@ -95,7 +97,7 @@ async fn send_parts(
         };
         let Ok(slot) = slot else { return };
         let is_fast = clock.now() - asked < FAST;
-        let budget = server.response_budget();
+        let budget = &server.response_budget;
         let turn = budget.wait_for_part(usage.as_ref().map(|usage| usage.reads())).await;
         part_bytes = if is_fast { part_bytes * 2 } else { part_bytes / 2 };
         part_bytes = part_bytes.min(budget.part_bytes()).clamp(PART_BYTES_MIN, PART_BYTES_MAX);

@@ -1,6 +1,6 @@
 //! The method `RangeStream`: sends a range in chunks, all at the same revision.
 //!
-//! As in etcd 3.7:
+//! It follows etcd 3.7, `server/etcdserver/v3_server.go`:
 //!
 //! - The first chunk has up to 10 keys. The limit doubles after small chunks and halves after large
 //!   ones.
@@ -21,14 +21,12 @@ use super::{
     encoding::{RangeResponse, RangeStreamResponse},
     validate,
 };
-use crate::api::grpc::error::ApiError;
 use crate::{
     api::grpc::{
         blocking::run_blocking,
-        credentials::{RequestCredentials, check_auth_unchanged},
-        error::read_fault,
-        header,
-        metadata::check_metadata,
+        credentials::{RequestCredentials, check_auth_unchanged, check_metadata},
+        error::ApiError,
+        reads::{admit_long_read, read_at},
     },
     listener::connections::UnreadCharge,
     server::ServerHandle,
@@ -37,7 +35,6 @@ use quorate_state::{
     apply::{RangeReply, range_options},
     auth::{AuthStore, Author},
     mvcc::{KvList, RangeOptions, Scan, View, decode_record, run_range},
-    refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
 
@@ -51,7 +48,8 @@ pub(crate) struct Method(pub ServerHandle);
 
 type Chunks = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
 
-/// A chunk in the queue counts as unread. Then the transport takes and counts it.
+/// A chunk and its charge to the connection's unread bytes. The listener charges it anew when it
+/// leaves the queue.
 type QueuedChunk = (Result<RangeStreamResponse, Status>, Option<UnreadCharge>);
 
 impl ServerStreamingService<RangeRequest> for Method {
@@ -60,40 +58,38 @@ impl ServerStreamingService<RangeRequest> for Method {
     type Future = Pin<Box<dyn Future<Output = Result<Response<Chunks>, Status>> + Send>>;
 
     fn call(&mut self, request: Request<RangeRequest>) -> Self::Future {
-        let server = self.0.clone();
-        Box::pin(async move {
-            check_metadata(&server, request.metadata().as_ref())?;
-            let credentials = RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
-            let request = request.into_inner();
-            validate::range_stream(&request)?;
-            if !request.serializable {
-                server.linearizable().await?;
-            }
-            let mut auth_revision = None;
-            let check = |auth: &AuthStore, author: &Author| {
-                auth_revision = Some(auth.revision());
-                auth.check_range(author, &request.key, &request.range_end)
-            };
-            let caller = credentials.authorize(&server, check).await?;
-            let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
-            tokio::spawn(async move {
-                let sent = match Progress::begin(&server, &request) {
-                    Ok(progress) => match send_all(&server, &credentials, auth_revision, progress, &chunks).await {
-                        // As in etcd 3.7, a token with a future auth revision is refused only after
-                        // all chunks.
-                        Ok(()) => check_auth_unchanged(&server, &caller),
-                        refused => refused,
-                    },
-                    Err(status) => Err(status),
-                };
-                if let Err(status) = sent {
-                    // Fails if the client has disconnected.
-                    let _ = chunks.send((Err(status), None)).await;
-                }
-            });
-            Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|(chunk, _)| chunk)) as Chunks))
-        })
+        Box::pin(range_stream(self.0.clone(), request))
     }
+}
+
+/// Checks the request, and starts a task that sends the chunks.
+async fn range_stream(server: ServerHandle, request: Request<RangeRequest>) -> Result<Response<Chunks>, Status> {
+    check_metadata(&server, request.metadata().as_ref())?;
+    let credentials = RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
+    let request = request.into_inner();
+    validate::range_stream(&request)?;
+    if !request.serializable {
+        server.linearizable().await?;
+    }
+    let mut auth_revision = None;
+    let check = |auth: &AuthStore, author: &Author| {
+        auth_revision = Some(auth.revision());
+        auth.check_range(author, &request.key, &request.range_end)
+    };
+    let caller = credentials.authorize(&server, check).await?;
+    let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
+    tokio::spawn(async move {
+        let sending = async {
+            send_all(&server, &credentials, auth_revision, Progress::begin(&server, &request)?, &chunks).await?;
+            // As in etcd 3.7, a token with a future auth revision is refused only after all chunks.
+            check_auth_unchanged(&server, &caller)
+        };
+        if let Err(status) = sending.await {
+            // This fails if the client has disconnected.
+            let _ = chunks.send((Err(status), None)).await;
+        }
+    });
+    Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|(chunk, _)| chunk))))
 }
 
 /// Progress of a stream.
@@ -115,7 +111,7 @@ struct Progress {
 
 impl Progress {
     fn begin(server: &ServerHandle, request: &RangeRequest) -> Result<Self, Status> {
-        let (view, current) = server.store().view_at(request.revision).map_err(Refusal::from).map_err(ApiError::from)?;
+        let (view, current) = server.state.store.view_at(request.revision).map_err(ApiError::from)?;
         let options = range_options(request);
         Ok(Self {
             limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX),
@@ -124,22 +120,21 @@ impl Progress {
             from: options.range.start().clone(),
             chunk_keys: FIRST_CHUNK_KEYS,
             sent: 0,
-            small_bytes: server.limits().request_bytes_max / 2,
+            small_bytes: server.limits.request_bytes_max / 2,
             options,
         })
     }
 
     /// Reads the next message. Returns `true` with the last one.
     ///
-    /// Each chunk has its own view of the store, so no disk transaction stays open while the client
+    /// Each chunk has its own view of the store, so no read transaction stays open while the client
     /// reads.
     fn next(&mut self, server: &ServerHandle) -> Result<(RangeResponse, bool), Status> {
         let count_only = self.options.count_only;
         let wanted = if count_only { 0 } else { self.chunk_keys.min(self.limit - self.sent) };
         let is_last = self.sent + wanted == self.limit || count_only;
         let part = RangeOptions { range: self.options.range.starting_at(self.from.clone()), ..self.options.clone() };
-        let read = server.store().read_at(self.pinned, |view| read_chunk(view, &part, wanted, is_last));
-        let (chunk, _) = read.map_err(|error| read_fault(server, error))?.map_err(Refusal::from).map_err(ApiError::from)?;
+        let (chunk, _) = read_at(server, self.pinned, |view| read_chunk(view, &part, wanted, is_last))?;
         self.sent += chunk.kvs.len();
         let bytes = chunk.kvs.frames().len();
         match chunk.next {
@@ -156,7 +151,7 @@ impl Progress {
                 let more = next.is_some() && !count_only;
                 let count = self.sent as i64 + chunk.rest.unwrap_or(0);
                 let reply = RangeReply { revision: self.current, kvs: chunk.kvs, more, count };
-                Ok((RangeResponse::new(header::at(server, self.current), reply), true))
+                Ok((RangeResponse::new(server.header_at(self.current), reply), true))
             }
         }
     }
@@ -177,7 +172,7 @@ async fn send_all(
     let gone = || Status::cancelled("context canceled");
     loop {
         let slot = chunks.reserve().await.map_err(|_| gone())?;
-        let turn = server.admit_long_read(credentials.reads()).await?;
+        let turn = admit_long_read(server, credentials).await?;
         let on_thread = server.clone();
         let (response, is_last);
         (response, is_last, progress) = run_blocking(move || {
@@ -189,7 +184,7 @@ async fn send_all(
         drop(turn);
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {
-            server.state().auth.read().check_auth_revision(revision).map_err(ApiError::from)?;
+            server.state.auth.read().check_auth_revision(revision).map_err(ApiError::from)?;
         }
         slot.send((Ok(RangeStreamResponse { range_response: Some(response) }), charge));
         if is_last {
@@ -247,7 +242,7 @@ mod tests {
     use quorate_proto::etcdserverpb::AuthRoleAddRequest;
 
     use super::*;
-    use crate::server::isolated_server;
+    use crate::server::testing::isolated_server;
     use quorate_state::{
         auth::AuthCommand,
         mvcc::{WriteTxn, WriterDisk},
@@ -260,13 +255,13 @@ mod tests {
         let server = isolated_server();
         let mut disk = WriterDisk::default();
         for number in 0..2 * FIRST_CHUNK_KEYS {
-            let mut txn = WriteTxn::begin(server.store(), &mut disk);
+            let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
             txn.put(&format!("k{number:02}").into(), b"v", 0, None);
             txn.end();
         }
         let request = RangeRequest { key: "k".into(), range_end: "l".into(), ..RangeRequest::default() };
         let progress = Progress::begin(&server, &request).unwrap();
-        let auth = &server.state().auth;
+        let auth = &server.state.auth;
         // With one slot, the second chunk is read after the first one was received.
         let (chunks, mut stream) = mpsc::channel::<QueuedChunk>(1);
         let change_after_first = async {

@@ -1,7 +1,7 @@
 //! Checks that need only the request itself, before anything is read or replicated.
 //!
-//! Source: etcd 3.7. The order of the checks decides which error a request with several mistakes
-//! gets.
+//! Source: etcd 3.7, `server/etcdserver/api/v3rpc/key.go`. The order of the checks decides which
+//! error a request with several mistakes gets.
 
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
@@ -14,6 +14,7 @@ use crate::api::grpc::error::ApiError;
 
 type Verdict = Result<(), ApiError>;
 
+/// Refuses an empty key, and an unknown sort order or sort target.
 pub(crate) fn range(request: &RangeRequest) -> Verdict {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
@@ -39,6 +40,7 @@ pub(crate) fn range_stream(request: &RangeRequest) -> Verdict {
     Ok(())
 }
 
+/// Refuses an empty key, a value with `ignore_value`, and a lease with `ignore_lease`.
 pub(crate) fn put(request: &PutRequest) -> Verdict {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
@@ -52,12 +54,13 @@ pub(crate) fn put(request: &PutRequest) -> Verdict {
     Ok(())
 }
 
+/// Refuses an empty key.
 pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Verdict {
     if request.key.is_empty() { Err(ApiError::EmptyKey) } else { Ok(()) }
 }
 
 /// Checks a transaction and all operations in it. No list may have more than `ops_max` entries.
-/// Nested transactions share what is left of this limit.
+/// Nested transactions share what is left of this limit. No key may be written twice.
 pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
     ops(request, ops_max)?;
     if has_duplicate_key(request) { Err(ApiError::DuplicateKey) } else { Ok(()) }

@@ -1,4 +1,5 @@
-//! `Downgrade`: validates, enables or cancels a downgrade of the cluster version, as in etcd 3.7.
+//! `Downgrade`: validates, enables or cancels a downgrade of the cluster version. Source: etcd 3.7,
+//! `server/etcdserver/v3_server.go`.
 //!
 //! No build of this program has the earlier version, so a downgrade lasts until it is cancelled.
 
@@ -11,7 +12,7 @@ use tonic::Status;
 use crate::{
     api::{
         extensions::check_upgraded,
-        grpc::{audited, credentials::RequestCredentials, error::ApiError, header},
+        grpc::{audited, credentials::RequestCredentials, error::ApiError},
     },
     security::audit::Change,
     server::ServerHandle,
@@ -27,7 +28,7 @@ pub(crate) async fn downgrade(
     let caller = audited::check(server, credentials, || Change::plain("downgrade"), credentials.require_root(server)).await?;
     let action = DowngradeAction::try_from(request.action).map_err(|_| ApiError::UnknownDowngradeAction)?;
     server.linearizable().await?;
-    let members = server.state().members.read().clone();
+    let members = server.state.members.read().clone();
     let (major, minor) = members.cluster_version().and_then(parse_version).unwrap_or_default();
     let change = if action == DowngradeAction::Cancel {
         members.downgrade().map(|_| DowngradeInfoSetRequest::default())
@@ -44,11 +45,9 @@ pub(crate) async fn downgrade(
     };
     if let Some(change) = change {
         check_upgraded(server)?;
-        audited::propose(server, credentials, change, async |_: &DowngradeInfoSetRequest| Ok(caller), Command::Downgrade)
-            .await?
-            .map_err(ApiError::from)?;
+        audited::propose(server, credentials, caller, Command::Downgrade(change)).await?;
     }
-    Ok(DowngradeResponse { header: header::at(server, 0), version: format!("{major}.{minor}") })
+    Ok(DowngradeResponse { header: server.header_at(0), version: format!("{major}.{minor}") })
 }
 
 /// Parses `X.Y` or `X.Y.Z`.

@@ -1,4 +1,4 @@
-//! The method `Snapshot`: sends this member's state in etcd's file format.
+//! The method `Snapshot`: sends a backup of this member's state, in etcd's file format.
 //!
 //! 1. Everything that is applied is flushed to the disk.
 //! 2. A background thread opens one read transaction. It reads the state twice: first to compute
@@ -6,8 +6,8 @@
 //! 3. The last message has the SHA-256 of all bytes before it.
 //!
 //! Writes continue meanwhile. But the disk cannot reuse pages while the transaction is open. So the
-//! client gets an error if it reads nothing for [`STALL_TIMEOUT`], or if the state file nears its
-//! quota.
+//! client gets an error if it reads nothing for [`STALL_TIMEOUT`], or if the state file nears the
+//! space quota.
 
 use std::{
     io::{self, Write},
@@ -28,9 +28,11 @@ use tonic::Status;
 
 use crate::{
     api::grpc::error::read_fault,
-    background, limits,
+    background,
+    clock::now,
+    limits,
     peer::SnapshotSource,
-    server::{BackendSnapshotSource, ServerHandle, now},
+    server::{BackendSnapshotSource, ServerHandle},
 };
 use quorate_state::{
     apply::read_applied,
@@ -41,9 +43,10 @@ use quorate_storage::{
     bbolt::{BboltError, digest::DigestWriter, measure, write},
 };
 
-/// Snapshots that are sent at a time. Further requests are refused.
+/// Backups that are sent at a time. Further requests are refused.
 const SNAPSHOTS_MAX: usize = 4;
-/// Bytes of the file in one message. Source: etcd 3.7.
+/// Bytes of the file in one message. Source: etcd 3.7,
+/// `server/etcdserver/api/v3rpc/maintenance.go`.
 const BLOB_BYTES: usize = 32 * 1024;
 /// Messages that may wait for a slow client.
 const BLOBS_AHEAD: usize = 16;
@@ -54,14 +57,14 @@ const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether the flush is complete.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
-/// The messages of a snapshot.
+/// The messages of a backup.
 pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
 
-/// Starts to send a snapshot. It contains every write that was acknowledged through this member
+/// Starts to send a backup. It contains every write that was acknowledged through this member
 /// before.
 ///
 /// # Errors
-/// If too many snapshots are being sent, or the state cannot be flushed in time.
+/// If too many backups are being sent, or the state cannot be flushed in time.
 pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
     let slot = SLOTS.try_acquire().map_err(|_| {
@@ -73,7 +76,7 @@ pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Sta
     let on_thread = server.clone();
     let sending = move || {
         let _slot: SemaphorePermit<'_> = slot;
-        let _timer = on_thread.metrics().backend_snapshot_duration.start_timer();
+        let _timer = on_thread.metrics.backend_snapshot_duration.start_timer();
         let sent =
             Blobs::new(&on_thread, messages).map_err(EtcdFileError::from).and_then(|blobs| send_file(disk.as_ref(), blobs));
         if let Err(error) = sent {
@@ -90,11 +93,11 @@ pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Sta
 
 /// Flushes what is applied now, and opens the state on disk.
 async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, Status> {
-    let applied = server.progress().index();
-    let deadline = now() + server.limits().request_timeout;
-    server.flush().now();
+    let applied = server.progress.index();
+    let deadline = now() + server.limits.request_timeout;
+    server.flush.now();
     loop {
-        let opened = server.store().backend().state().durable.read();
+        let opened = server.state.store.backend().state().durable.read();
         let disk = opened.map_err(|error| read_fault(server, error))?;
         if read_applied(disk.as_ref()).map_err(|error| read_fault(server, error))?.index >= applied {
             return Ok(disk);
@@ -132,7 +135,8 @@ struct Blobs {
     buffer: Vec<u8>,
     /// Bytes of the file that are not sent yet.
     remaining: u64,
-    /// For the time limits. Sending does not depend on the runtime that serves clients.
+    /// A runtime for the time limits, so that sending does not depend on the runtime that serves
+    /// clients.
     runtime: Runtime,
     source: Arc<dyn SnapshotSource>,
     next_quota_check: Instant,
@@ -140,8 +144,8 @@ struct Blobs {
 
 impl Blobs {
     fn new(server: &ServerHandle, messages: mpsc::Sender<SnapshotResponse>) -> io::Result<Self> {
-        let backend = Arc::clone(server.store().backend());
-        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits().quota_bytes });
+        let backend = Arc::clone(server.state.store.backend());
+        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
         Ok(Self {
             messages,
             buffer: Vec::with_capacity(BLOB_BYTES),

@@ -166,3 +166,6 @@ impl From<AuthRefusal> for Error {
         Status::from(ApiError::from(refusal)).into()
     }
 }
+
+/// The response to a request, or its error.
+pub(crate) type Answer = Result<Response<Body>, Error>;

@@ -1,8 +1,8 @@
 //! Deletes nodes whose TTL has passed.
 //!
-//! The time of expiry is stored with the node, so restarts and elections do not extend it. The leader
-//! keeps these times in order, and proposes an expiry when one has passed. The command names the time,
-//! so it has no effect on a node that was written meanwhile.
+//! The time of expiry is stored with the node, so restarts and elections do not extend it. The
+//! leader keeps these times in order, and proposes an expiry when one has passed. The command names
+//! the time, so it has no effect on a node that was written meanwhile.
 //!
 //! In a cluster that does not use this API, each check is the lookup of one key.
 
@@ -15,8 +15,11 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use prost::Message;
 
-use super::{read_current, stats::Stats};
-use crate::{api::grpc::blocking::run_blocking, server::ServerHandle};
+use super::stats::Stats;
+use crate::{
+    api::grpc::{blocking::run_blocking, reads::read_at},
+    server::ServerHandle,
+};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Reply},
@@ -41,7 +44,7 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
     let mut deadlines = Deadlines::default();
     loop {
         deadlines = if may_expire(server) { deadlines.updated(server).await } else { Deadlines::default() };
-        let due = deadlines.due(server.clock().unix_millis());
+        let due = deadlines.due(server.clock.unix_millis());
         let outcomes = join_all(due.iter().map(|write| server.propose(Command::Tree(Box::new(write.clone()))))).await;
         let mut applied = 0;
         for (write, outcome) in due.iter().zip(outcomes) {
@@ -52,13 +55,13 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
             applied += 1;
         }
         if applied < BATCH_MAX {
-            server.clock().sleep(CHECK_INTERVAL).await;
+            server.clock.sleep(CHECK_INTERVAL).await;
         }
     }
 }
 
 fn may_expire(server: &ServerHandle) -> bool {
-    let state = server.state();
+    let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
     server.is_leader() && !is_corrupt && !state.migration.read().is_receiving()
 }
@@ -75,20 +78,20 @@ struct Deadlines {
 impl Deadlines {
     /// Advances to the current revision. After an error, the next call loads everything again.
     async fn updated(mut self, server: &ServerHandle) -> Self {
-        let Ok((last_write, current)) = read_current(server, |view| view.newest(&LAST_WRITE.into())) else { return self };
+        let Ok((last_write, current)) = read_at(server, 0, |view| view.newest(&LAST_WRITE.into())) else { return self };
         if self.revision != 0 && last_write.is_none_or(|found| found.revision.main <= self.revision) {
             return Self { revision: current, ..self };
         }
         let server = server.clone();
         let update = move || {
-            ((), self.revision) = read_current(&server, |view| self.read(server.store(), view))?;
+            ((), self.revision) = read_at(&server, 0, |view| self.read(&server.state.store, view))?;
             Ok(self)
         };
         run_blocking(update).await.unwrap_or_default()
     }
 
     fn read(&mut self, store: &MvccStore, view: &View) -> Result<()> {
-        // A later compaction does not affect a disk that is open.
+        // This opens the read transaction now, so that a later compaction cannot affect the read.
         view.disk()?;
         if self.revision == 0 || self.revision < store.compact_revision() {
             return self.load(view);

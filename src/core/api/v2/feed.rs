@@ -1,7 +1,7 @@
-//! Notifies waits of the revisions that may have an event for them.
+//! Notifies waits (requests with `wait=true`) of the revisions that may have an event for them.
 //!
-//! One task reads each new revision once, and looks up the waits by path. It runs only while there are
-//! waits. The watch hub does not fit here: a wait needs several ranges of keys in one order.
+//! One task reads each new revision once, and looks up the waits by path. It runs only while there
+//! are waits. The watch hub does not fit here: a wait needs several ranges of keys in one order.
 //!
 //! A subscription gets every such revision in order, or it ends. It ends when its queue is full, and
 //! when a compaction removes a revision that the task has not read.
@@ -13,8 +13,10 @@ use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::mpsc;
 
-use super::read_current;
-use crate::{api::grpc::blocking::run_blocking, server::ServerHandle};
+use crate::{
+    api::grpc::{blocking::run_blocking, reads::read_at},
+    server::ServerHandle,
+};
 use quorate_state::{
     mvcc::{View, key_in, value_of},
     tree::{
@@ -47,7 +49,7 @@ struct Table {
 
 struct Subscriber {
     queue: mpsc::Sender<i64>,
-    /// It needs no revision up to this one.
+    /// The subscriber knows all revisions up to this one, or does not want them.
     notified: i64,
 }
 
@@ -81,7 +83,7 @@ impl Feed {
         let (queue, revisions) = mpsc::channel(QUEUED_MAX);
         let mut table = self.table.lock();
         // Read under the lock, so the task finds the subscriber for each later revision.
-        let began_at = self.server.store().current_revision();
+        let began_at = self.server.state.store.current_revision();
         let key = (path, recursive, table.next_number);
         table.next_number += 1;
         table.subscribers.insert(key.clone(), Subscriber { queue, notified: began_at.max(from - 1) });
@@ -92,7 +94,7 @@ impl Feed {
     }
 
     async fn run(self: Arc<Self>, mut next: i64) {
-        let (store, progress) = (self.server.store(), self.server.progress());
+        let (store, progress) = (&self.server.state.store, &self.server.progress);
         while self.continues() {
             let applied = progress.index();
             if store.current_revision() < next {
@@ -100,7 +102,7 @@ impl Feed {
                 continue;
             }
             let feed = Arc::clone(&self);
-            match run_blocking(move || read_current(&feed.server, |view| feed.read(view, next))).await {
+            match run_blocking(move || read_at(&feed.server, 0, |view| feed.read(view, next))).await {
                 Ok((true, revision)) => next = revision + 1,
                 _ => {
                     let mut table = self.table.lock();
@@ -108,7 +110,7 @@ impl Feed {
                     next = store.current_revision() + 1;
                 }
             }
-            self.server.clock().sleep(PAUSE).await;
+            self.server.clock.sleep(PAUSE).await;
         }
     }
 
@@ -118,11 +120,12 @@ impl Feed {
         table.is_running
     }
 
-    /// Notifies the subscribers of the revisions from `next` on. Returns false if some are compacted.
+    /// Notifies the subscribers of the revisions from `next` on. Returns false if some are
+    /// compacted.
     fn read(&self, view: &View, next: i64) -> Result<bool, BackendError> {
-        // A later compaction does not affect a disk that is open.
+        // This opens the read transaction now, so that a later compaction cannot affect the read.
         view.disk()?;
-        if next < self.server.store().compact_revision() {
+        if next < self.server.state.store.compact_revision() {
             return Ok(false);
         }
         // The keys of a revision often have the same directory. Its waits are notified once.

@@ -2,14 +2,17 @@
 
 use bytes::Bytes;
 use http::StatusCode;
+use prost::Message;
 use serde_json::json;
+use tonic::Status;
 
 use super::{
-    Answer, Call, KeysApi,
-    error::{Error, Invalid},
+    error::{Answer, Error, Invalid},
+    keys_api::KeysApi,
     login::users_version,
     parameters::Parameters,
-    read_current, response, wait,
+    request::Call,
+    response, wait,
 };
 use crate::{
     api::grpc::{
@@ -17,9 +20,11 @@ use crate::{
         blocking::run_blocking,
         credentials::RequestCredentials,
         error::{ApiError, unexpected_reply},
+        reads::{admit_large_response, admit_long_read, admit_short_read, read_at},
         space_quota::{PUT_COST_BYTES, check_space},
     },
-    server::{ReadShare, ServerHandle},
+    security::{audit::Change, users::Caller},
+    server::ServerHandle,
 };
 use quorate_state::{
     apply::{Command, Reply},
@@ -47,7 +52,7 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCrede
 }
 
 async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
-    let write = parameters.write(call, server.clock().unix_millis());
+    let write = parameters.write(call, server.clock.unix_millis());
     let TreeReply { revision, result, is_incomplete } = propose(server, credentials, write).await?;
     let mut event = result.map_err(|refusal| Error::refused(refusal, revision))?;
     let status = if event.previous.is_none() { StatusCode::CREATED } else { StatusCode::OK };
@@ -60,7 +65,7 @@ async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, cred
     }
     let mut author = credentials.caller(server).await?.author;
     let readable = {
-        let auth = server.state().auth.read();
+        let auth = server.state.auth.read();
         author.revision = auth.revision();
         Scope::for_reading(&auth, &author, &call.path)
     };
@@ -69,20 +74,25 @@ async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, cred
 }
 
 async fn propose(server: &ServerHandle, credentials: &RequestCredentials, write: TreeWrite) -> Result<TreeReply, Error> {
-    let check = async |write: &TreeWrite| {
-        // Apply checks this again. Here it keeps clients without permission from filling the log.
-        let caller = credentials.authorize(server, |auth, author| write.scope(auth, author).map(drop)).await?;
-        check_space(server, cost(write)).await?;
-        server.admit_short_read(credentials.unread_bytes()).await?;
-        Ok(caller)
-    };
-    match audited::propose(server, credentials, write, check, |write| Command::Tree(Box::new(write))).await?? {
+    server.metrics.activity.write(credentials.address(), &write.path, write.encoded_len());
+    let change = || Change::of_command(&Command::Tree(Box::new(write.clone())));
+    let caller = audited::check(server, credentials, change, check_write(server, credentials, &write)).await?;
+    match audited::propose(server, credentials, caller, Command::Tree(Box::new(write))).await? {
         Reply::Tree(reply) => Ok(*reply),
         reply => Err(unexpected_reply(&reply).into()),
     }
 }
 
-/// Returns the cost for the quota: the node, its two records, and a record for each parent.
+async fn check_write(server: &ServerHandle, credentials: &RequestCredentials, write: &TreeWrite) -> Result<Caller, Status> {
+    // The apply thread checks this again. Here it keeps clients without permission from filling the
+    // log.
+    let caller = credentials.authorize(server, |auth, author| write.scope(auth, author).map(drop)).await?;
+    check_space(server, cost(write)).await?;
+    admit_short_read(server, credentials).await?;
+    Ok(caller)
+}
+
+/// Returns the cost for the space quota: the node, its two records, and a record for each parent.
 fn cost(write: &TreeWrite) -> usize {
     let keys = 3 + path::parents(&write.path).count();
     if write.action().stores() { write.value.len() + keys * (PUT_COST_BYTES + write.path.len()) } else { 0 }
@@ -92,18 +102,18 @@ async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, creden
     if parameters.quorum {
         server.linearizable().await?;
     }
-    server.admit_short_read(credentials.unread_bytes()).await?;
+    admit_short_read(server, credentials).await?;
     let author = credentials.caller(server).await?.author;
     let users = users_version(server);
-    let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;
-    let (body, index) = match read_current(server, |view| Reader { view, scope }.file(&call.path))? {
+    let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
+    let (body, index) = match read_at(server, 0, |view| Reader { view, scope }.file(&call.path))? {
         (Some(file), index) => (node_line(server, file), index),
         (None, _) => {
             let listing = Listing { server: server.clone(), path: call.path.clone(), recursive: parameters.recursive, scope };
-            listing.read(credentials.reads()).await?
+            listing.read(credentials).await?
         }
     };
-    if server.state().auth.is_enabled() && users != users_version(server) {
+    if server.state.auth.is_enabled() && users != users_version(server) {
         return Err(Error::denied());
     }
     Ok(response::success(server, StatusCode::OK, index, body))
@@ -120,16 +130,16 @@ struct Listing {
 
 impl Listing {
     /// Returns the JSON and its index. A large listing reserves memory and is read again.
-    async fn read(&self, share: Option<&ReadShare>) -> Result<(Bytes, i64), Error> {
-        let budget = self.server.response_budget();
-        let turn = self.server.admit_long_read(share).await?;
+    async fn read(&self, credentials: &RequestCredentials) -> Result<(Bytes, i64), Error> {
+        let budget = &self.server.response_budget;
+        let turn = admit_long_read(&self.server, credentials).await?;
         if let (Some(small), _) = self.read_within(budget.large_bytes().min(LISTING_BYTES_MAX), turn).await? {
             return Ok(small);
         }
         let mut reservation = budget.reservation();
-        // Memory for the nodes and for their JSON.
+        // Twice the size is reserved: for the nodes and for their JSON.
         if !reservation.try_reserve(2 * LISTING_BYTES_MAX) {
-            self.server.admit_large_response(&mut reservation, share).await?;
+            admit_large_response(&self.server, credentials, &mut reservation).await?;
         }
         let (large, mut reservation) = self.read_within(LISTING_BYTES_MAX, reservation).await?;
         reservation.end_turn();
@@ -138,11 +148,11 @@ impl Listing {
         Ok((reservation.hold(body), index))
     }
 
-    /// Reads on a thread for blocking work. The thread holds `permit`, even if the client disconnects.
+    /// Reads on a blocking thread. The thread holds `permit`, even if the client disconnects.
     async fn read_within<P: Send + 'static>(&self, bytes_max: usize, permit: P) -> Result<(Option<(Bytes, i64)>, P), Error> {
         let this = self.clone();
         let read =
-            move || Ok((read_current(&this.server, |view| this.json(Reader { view, scope: this.scope }, bytes_max))?, permit));
+            move || Ok((read_at(&this.server, 0, |view| this.json(Reader { view, scope: this.scope }, bytes_max))?, permit));
         let ((json, index), permit) = run_blocking(read).await?;
         Ok((json.map_err(|refusal| Error::refused(refusal, index))?.map(|json| (json, index)), permit))
     }

@@ -11,32 +11,35 @@ use super::error::{Error, Invalid};
 use crate::{
     api::grpc::{audited, credentials::RequestCredentials},
     security::audit::Change,
-    server::{ServerHandle, login::Login},
+    server::{
+        ServerHandle,
+        login::{Login, verify_password},
+    },
 };
 use quorate_state::auth::{Author, GUEST};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub(crate) async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {
     let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
-    if !server.state().auth.is_enabled() {
+    if !server.state.auth.is_enabled() {
         return Ok(credentials.verified_as(Author::default()));
     }
     let author = match basic_credentials(head)? {
         Some((name, password)) => {
             let change = Change::login(&name);
-            let verify = async { Ok(server.verify_password(Login { name, password, source: credentials.source() }).await?) };
+            let verify = async { Ok(verify_password(server, Login { name, password, source: credentials.source() }).await?) };
             audited::check(server, &credentials, || change, verify).await?
         }
         None => credentials.caller(server).await?.author,
     };
-    let auth = server.state().auth.read();
+    let auth = server.state.auth.read();
     let is_guest = author.is_anonymous() && auth.user(GUEST).is_some_and(|guest| guest.has_no_password());
     Ok(credentials.verified_as(if is_guest { Author { user: GUEST.to_owned(), revision: auth.revision() } } else { author }))
 }
 
 /// Returns a value that changes whenever permissions may have changed.
 pub(crate) fn users_version(server: &ServerHandle) -> (bool, u64) {
-    (server.state().auth.is_enabled(), server.state().auth.revision())
+    (server.state.auth.is_enabled(), server.state.auth.revision())
 }
 
 fn basic_credentials(head: &Parts) -> Result<Option<(String, String)>, Error> {

@@ -3,7 +3,11 @@
 use http::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
-use super::{Answer, Call, error::Error, request::content_type, response};
+use super::{
+    error::{Answer, Error},
+    request::{Call, content_type},
+    response,
+};
 use crate::{
     listener::http::{Body, JSON, complete},
     server::ServerHandle,
@@ -27,7 +31,7 @@ pub(crate) fn serve(server: &ServerHandle, call: &Call) -> Answer {
     let body = match &call.path[..] {
         b"" => json!({"members": members.iter().map(describe).collect::<Vec<_>>()}),
         b"/leader" => {
-            let id = server.node().status().leader;
+            let id = server.node.status().leader;
             let leader = members.iter().find(|member| member.id == id);
             describe(leader.ok_or_else(|| Error::new(StatusCode::SERVICE_UNAVAILABLE, "During election"))?)
         }

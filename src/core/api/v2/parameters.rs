@@ -1,13 +1,13 @@
-//! The parameters of `/v2/keys`. They are checked in the order of etcd 3.4.
+//! The parameters of `/v2/keys`. They are checked in the order of etcd 3.4,
+//! `etcdserver/api/v2http/client.go`.
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use percent_encoding::percent_decode;
 
 use super::{
-    Call,
     error::{Error, Invalid},
-    request::{content_type, malformed_escape},
+    request::{Call, content_type, malformed_escape},
 };
 use crate::limits::LEASE_TTL_SECS_MAX;
 use quorate_state::tree::{Action, TreeWrite, path};

@@ -10,6 +10,7 @@ use std::{
 use bytes::Bytes;
 use http::{StatusCode, header::CONTENT_TYPE, request::Parts};
 use http_body::Body;
+use hyper::body::Incoming;
 use percent_encoding::percent_decode;
 
 use super::error::{Error, Invalid};
@@ -18,15 +19,20 @@ use crate::listener::unfinished_requests::UnfinishedRequests;
 /// A form takes up to 3 bytes for each byte of a value.
 const FORM_EXPANSION_MAX: usize = 3;
 
+/// A request that has arrived completely.
+pub(crate) struct Call {
+    pub head: Parts,
+    /// The decoded path after that of the service, without a final slash.
+    pub path: Bytes,
+    pub body: Bytes,
+}
+
 /// Reads a whole body. Fails if it is too large, or if [`UnfinishedRequests`] cancels it.
-pub(crate) async fn read_body<B>(
-    mut body: B,
+pub(crate) async fn read_body(
+    mut body: Incoming,
     request_bytes_max: usize,
     unfinished: &Arc<UnfinishedRequests>,
-) -> Result<Bytes, Error>
-where
-    B: Body<Data = Bytes> + Unpin,
-{
+) -> Result<Bytes, Error> {
     let bytes_max = FORM_EXPANSION_MAX * request_bytes_max;
     let (mut buffer, mut waiting) = (Vec::new(), None);
     poll_fn(|cx| {

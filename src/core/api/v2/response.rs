@@ -27,14 +27,14 @@ pub(crate) fn success(server: &ServerHandle, status: StatusCode, index: i64, bod
     let mut response = complete(status, JSON, body);
     let headers = response.headers_mut();
     headers.insert(INDEX, index.into());
-    headers.insert("x-raft-index", server.progress().index().into());
-    headers.insert("x-raft-term", server.applied_term().into());
+    headers.insert("x-raft-index", server.progress.index().into());
+    headers.insert("x-raft-term", server.progress.term().into());
     response
 }
 
 /// Returns an event as a line of JSON.
 pub(crate) fn event_line(server: &ServerHandle, event: &Event) -> Bytes {
-    json_line(&Timed(event, server.clock().unix_millis()))
+    json_line(&Timed(event, server.clock.unix_millis()))
 }
 
 pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Response<Body> {

@@ -1,7 +1,7 @@
 //! Serves `/v2/auth/roles`.
 //!
-//! A pattern is a key, or a prefix followed by `*`. Other ranges, which only the v3 API can grant, are
-//! shown as `[START, END)`.
+//! A pattern is a key, or a prefix followed by `*`. Other ranges, which only the v3 API can grant,
+//! are shown as `[START, END)`.
 
 use std::collections::BTreeSet;
 
@@ -15,9 +15,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Answer,
     admin::{Admin, conflict, missing},
-    error::{Error, Invalid},
+    error::{Answer, Error, Invalid},
     response,
 };
 use quorate_state::{

@@ -5,7 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use http::StatusCode;
 use serde_json::{Map, Value, json};
 
-use super::{Answer, error::Error, response};
+use super::{
+    error::{Answer, Error},
+    response,
+};
 use crate::server::ServerHandle;
 use quorate_state::tree::Action;
 
@@ -40,9 +43,9 @@ impl Stats {
 
     /// Records the time of each change of the leader, until consensus stops.
     pub(crate) async fn follow_leaders(&self, server: &ServerHandle) {
-        let mut leadership = server.node().leadership();
+        let mut leadership = server.node.leadership();
         loop {
-            self.leader_since_millis.store(server.clock().unix_millis(), Ordering::Relaxed);
+            self.leader_since_millis.store(server.clock.unix_millis(), Ordering::Relaxed);
             if leadership.changed().await.is_err() {
                 return;
             }
@@ -61,16 +64,16 @@ impl Stats {
     }
 
     fn of_member(&self, server: &ServerHandle) -> Value {
-        let (id, since) = (server.identity().member_id, self.leader_since_millis.load(Ordering::Relaxed));
-        let name = server.state().members.read().get(id).map(|member| member.name.clone());
+        let (id, since) = (server.identity.member_id, self.leader_since_millis.load(Ordering::Relaxed));
+        let name = server.state.members.read().get(id).map(|member| member.name.clone());
         json!({
             "name": name.unwrap_or_default(),
             "id": format!("{id:x}"),
             "state": if server.is_leader() { "StateLeader" } else { "StateFollower" },
             "startTime": response::date(self.started_millis),
             "leaderInfo": {
-                "leader": format!("{:x}", server.node().status().leader),
-                "uptime": format!("{}s", server.clock().unix_millis().saturating_sub(since) / 1000),
+                "leader": format!("{:x}", server.node.status().leader),
+                "uptime": format!("{}s", server.clock.unix_millis().saturating_sub(since) / 1000),
                 "startTime": response::date(since),
             },
             // Not counted. `/metrics` has the traffic between members.
@@ -95,7 +98,7 @@ impl Stats {
 }
 
 fn of_leader(server: &ServerHandle) -> Value {
-    let id = server.identity().member_id;
+    let id = server.identity.member_id;
     let others = server.members().into_iter().filter(|member| member.id != id);
     let followers: Map<_, _> = others.map(|member| (format!("{:x}", member.id), json!({}))).collect();
     json!({"leader": format!("{id:x}"), "followers": followers})

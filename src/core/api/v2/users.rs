@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use tonic::Status;
 
 use super::{
-    Answer,
     admin::{Admin, conflict, missing},
-    error::{Error, Invalid},
+    error::{Answer, Error, Invalid},
     response, roles,
 };
+use crate::server::login::hash_password;
 use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
@@ -89,7 +89,7 @@ async fn set_password(admin: Admin<'_>, name: &str, password: &str, is_new: bool
         let cause = format!("auth: Cannot create user {name} with an empty password");
         return if is_new { Err(Invalid::Field.because(cause)) } else { Ok(None) };
     }
-    let hashed_password = BASE64_STANDARD.encode(admin.server.hash_password(password).await.map_err(Status::from)?);
+    let hashed_password = BASE64_STANDARD.encode(hash_password(admin.server, password).await.map_err(Status::from)?);
     let name = name.to_owned();
     Ok(Some(if is_new {
         AuthCommand::UserAdd(AuthUserAddRequest { name, hashed_password, ..Default::default() })

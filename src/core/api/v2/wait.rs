@@ -1,8 +1,8 @@
 //! Serves `wait=true`: sends the headers at once, and an event when there is one.
 //!
-//! A wait first searches the past revisions from `waitIndex` on. Then it checks each revision that the
-//! [feed](super::feed) reports. It reads an event only when the client has taken the one before. If it
-//! cannot continue without a gap, it sends an error and ends.
+//! A wait first searches the past revisions from `waitIndex` on. Then it checks each revision that
+//! the [feed](super::feed) reports. It reads an event only when the client has taken the one
+//! before. If it cannot continue without a gap, it sends an error and ends.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -11,19 +11,28 @@ use futures_util::stream::unfold;
 use http::StatusCode;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
+use tokio_util::sync::CancellationToken;
 
-use super::{Answer, Call, KeysApi, error::Error, feed::Subscription, parameters::Parameters, response};
+use super::{
+    error::{Answer, Error},
+    feed::Subscription,
+    keys_api::KeysApi,
+    parameters::Parameters,
+    request::Call,
+    response,
+};
 use crate::{
-    api::grpc::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault},
+    api::grpc::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault, reads::admit_long_read},
     listener::http::Body,
-    server::{ServerHandle, Stop},
+    server::ServerHandle,
 };
 use quorate_state::{
     auth::Author,
     tree::{EventFilter, Scope},
 };
 
-/// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd.
+/// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd 3.4,
+/// `etcdserver/api/v2store/store.go`.
 const HISTORY_REVISIONS: i64 = 1000;
 /// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so
 /// its clients miss events.
@@ -33,7 +42,7 @@ const STREAM_ENDS_AFTER: Duration = Duration::from_secs(1);
 pub(crate) async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
     let server = &api.server;
     let author = credentials.caller(server).await?.author;
-    let scope = Scope::for_reading(&server.state().auth.read(), &author, &call.path)?;
+    let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
     let wanted = i64::try_from(parameters.wait_index).unwrap_or(i64::MAX);
     let subscription = api.feed.subscribe(call.path.clone(), parameters.recursive, wanted);
     let index = subscription.began_at;
@@ -55,7 +64,7 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, c
         Some(line) => Stage::PastEvent(line),
         None => Stage::Waiting,
     };
-    Ok(response::success(server, StatusCode::OK, index, Bytes::new()).map(|_| wait.into_body(stage, api.stop.clone())))
+    Ok(response::success(server, StatusCode::OK, index, Bytes::new()).map(|_| wait.into_body(stage, api.stop.child_token())))
 }
 
 struct Wait {
@@ -86,10 +95,10 @@ enum Search {
 
 impl Wait {
     /// Returns the body. If the member stops, it ends without an event, and clients ask again.
-    fn into_body(self, stage: Stage, stop: Stop) -> Body {
+    fn into_body(self, stage: Stage, stop: CancellationToken) -> Body {
         let lines = unfold((self, stage, stop), |(mut wait, stage, stop)| async move {
             let (line, stage) = tokio::select! {
-                () = stop.wait() => None,
+                () = stop.cancelled() => None,
                 step = wait.step(stage) => step,
             }?;
             Some((Ok(Frame::data(line)), (wait, stage, stop)))
@@ -101,7 +110,7 @@ impl Wait {
         match stage {
             Stage::PastEvent(line) => Some((line, Stage::Closing)),
             Stage::Closing => {
-                self.server.clock().sleep(STREAM_ENDS_AFTER).await;
+                self.server.clock.sleep(STREAM_ENDS_AFTER).await;
                 None
             }
             Stage::Waiting => Some(match self.next_event().await {
@@ -125,7 +134,7 @@ impl Wait {
 
     /// Checks the permissions that the user has now.
     fn check_permission(&mut self) -> Result<(), Error> {
-        let auth = self.server.state().auth.read();
+        let auth = self.server.state.auth.read();
         let author = Author { user: self.user.clone(), revision: auth.revision() };
         let EventFilter { path, recursive, scope, .. } = &mut self.filter;
         *scope = Scope::for_reading(&auth, &author, path)?;
@@ -138,7 +147,7 @@ impl Wait {
         if revisions.is_empty() {
             return Ok(None);
         }
-        let turn = self.server.admit_long_read(self.credentials.reads()).await?;
+        let turn = admit_long_read(&self.server, &self.credentials).await?;
         let (server, filter) = (self.server.clone(), self.filter.clone());
         let repeats_delete = self.is_stream && last > self.subscription.began_at;
         let searching = run_blocking(move || {
@@ -155,24 +164,24 @@ impl Wait {
     }
 
     fn history_cleared(&self) -> Error {
-        let index = self.server.store().current_revision();
+        let index = self.server.state.store.current_revision();
         Error::history_cleared(oldest_revision(&self.server, index), self.next, index)
     }
 }
 
 fn oldest_revision(server: &ServerHandle, current: i64) -> i64 {
-    (current - HISTORY_REVISIONS + 1).max(server.store().compact_revision())
+    (current - HISTORY_REVISIONS + 1).max(server.state.store.compact_revision())
 }
 
-/// Finds the first event. With `repeats_delete`, the deletion of the watched node is sent twice, as in
-/// the streams of etcd.
+/// Finds the first event. With `repeats_delete`, the deletion of the watched node is sent twice, as
+/// in the streams of etcd.
 fn search(
     server: &ServerHandle,
     filter: &EventFilter,
     revisions: RangeInclusive<i64>,
     repeats_delete: bool,
 ) -> Result<Search, tonic::Status> {
-    let store = server.store();
+    let store = &server.state.store;
     for revision in revisions {
         let read = store.read_at(revision, |view| filter.event(store, view)).map_err(|error| read_fault(server, error))?;
         let Ok((event, _)) = read else { return Ok(Search::Compacted) };

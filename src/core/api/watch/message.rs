@@ -3,11 +3,9 @@
 
 use bytes::BufMut;
 use prost::encoding::{encode_varint, encoded_len_varint};
+use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::{
-    api::grpc::{header::MemberFacts, raw_codec::RawMessage},
-    watch::{Delivery, Notice, fragments},
-};
+use crate::watch::{Delivery, Notice, fragments};
 
 // Tags of `etcdserverpb.WatchResponse` and of its header.
 const HEADER: u8 = 1 << 3 | 2;
@@ -25,15 +23,16 @@ const RAFT_TERM: u8 = 4 << 3;
 /// An encoded response of a watch stream.
 #[derive(Debug)]
 pub struct WatchMessage {
-    facts: MemberFacts,
+    /// Its revision is ignored: that of `delivery` is sent.
+    header: ResponseHeader,
     delivery: Delivery,
     /// More fragments of the same response follow.
     is_fragment: bool,
 }
 
 impl WatchMessage {
-    pub fn new(facts: MemberFacts, delivery: Delivery) -> Self {
-        Self { facts, delivery, is_fragment: false }
+    pub fn new(header: ResponseHeader, delivery: Delivery) -> Self {
+        Self { header, delivery, is_fragment: false }
     }
 
     /// Splits a response into fragments if it has `limit` bytes or more and the client accepts
@@ -47,7 +46,7 @@ impl WatchMessage {
         let mut pieces: Vec<Self> = fragments(events, overhead, limit)
             .into_iter()
             .map(|events| Self {
-                facts: self.facts,
+                header: self.header,
                 delivery: Delivery { notice: Notice::Events(events), ..self.delivery.clone() },
                 is_fragment: true,
             })
@@ -57,7 +56,7 @@ impl WatchMessage {
     }
 
     fn header(&self) -> [(u8, u64); 4] {
-        let MemberFacts { cluster_id, member_id, raft_term } = self.facts;
+        let ResponseHeader { cluster_id, member_id, raft_term, .. } = self.header;
         [(CLUSTER_ID, cluster_id), (MEMBER_ID, member_id), (REVISION, self.delivery.revision as u64), (RAFT_TERM, raft_term)]
     }
 
@@ -76,10 +75,9 @@ impl WatchMessage {
             (COMPACT_REVISION, compact_revision),
         ]
     }
-}
 
-impl RawMessage for WatchMessage {
-    fn encoded_len(&self) -> usize {
+    /// Returns the number of bytes that [`Self::write`] writes.
+    pub fn encoded_len(&self) -> usize {
         let header = numbers_len(&self.header());
         let rest = match &self.delivery.notice {
             Notice::Events(events) => events.encoded_len(),
@@ -92,7 +90,8 @@ impl RawMessage for WatchMessage {
         1 + encoded_len_varint(header as u64) + header + numbers_len(&self.numbers()) + 2 * usize::from(self.is_fragment) + rest
     }
 
-    fn write(&self, out: &mut impl BufMut) {
+    /// Appends the encoded `WatchResponse` to `out`.
+    pub fn write(&self, out: &mut impl BufMut) {
         let header = self.header();
         out.put_u8(HEADER);
         encode_varint(numbers_len(&header) as u64, out);
@@ -130,17 +129,17 @@ mod tests {
     use bytes::Bytes;
     use prost::Message;
     use quorate_proto::{
-        etcdserverpb::{ResponseHeader, WatchResponse},
+        etcdserverpb::WatchResponse,
         mvccpb::{Event, KeyValue},
     };
 
     use super::*;
     use crate::watch::{Events, Rejection};
 
-    const FACTS: MemberFacts = MemberFacts { cluster_id: u64::MAX, member_id: 7, raft_term: 300 };
+    const MEMBER: ResponseHeader = ResponseHeader { cluster_id: u64::MAX, member_id: 7, revision: 0, raft_term: 300 };
 
     fn message(watch_id: i64, revision: i64, notice: Notice) -> WatchMessage {
-        WatchMessage::new(FACTS, Delivery { watch_id, revision, may_fragment: true, notice })
+        WatchMessage::new(MEMBER, Delivery { watch_id, revision, may_fragment: true, notice })
     }
 
     fn decode(message: &WatchMessage) -> WatchResponse {
@@ -151,7 +150,7 @@ mod tests {
     }
 
     fn response(watch_id: i64, revision: i64) -> WatchResponse {
-        let header = ResponseHeader { cluster_id: FACTS.cluster_id, member_id: 7, revision, raft_term: 300 };
+        let header = ResponseHeader { cluster_id: MEMBER.cluster_id, member_id: 7, revision, raft_term: 300 };
         WatchResponse { header: Some(header), watch_id, ..WatchResponse::default() }
     }
 

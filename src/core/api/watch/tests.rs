@@ -1,18 +1,13 @@
 //! Tests the Watch service with the generated client, over loopback.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo},
-    service::TowerToHyperService,
-};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::etcdserverpb::{
     WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_client::WatchClient,
     watch_request::RequestUnion,
@@ -24,49 +19,20 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use super::{
-    WatchOptions, WatchService,
-    access::{WatchAccess, WatchVerdict},
-};
+use super::WatchService;
 use crate::{
-    api::grpc::{
-        credentials::RequestCredentials,
-        header::{HeaderFacts, LeaderWatch, MemberFacts},
-    },
+    clock::Clock,
     limits,
-    server::watch::watch_loop::WatchHandle,
+    server::{Identity, ServerHandle, testing::isolated_parts, watch::watch_loop::WatchHandle},
     watch::memory::{MemoryHistory, Op, delete, put},
 };
 
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// A member whose leader can be taken away.
-struct Member {
-    has_leader: AtomicBool,
-}
-
-impl HeaderFacts for Member {
-    fn header(&self) -> MemberFacts {
-        MemberFacts { cluster_id: 11, member_id: 22, raft_term: 33 }
-    }
-}
-
-impl LeaderWatch for Member {
-    fn has_leader(&self) -> bool {
-        self.has_leader.load(Ordering::SeqCst)
-    }
-}
-
-impl WatchAccess for Member {
-    fn may_watch<'a>(&'a self, _: &'a RequestCredentials, _: &'a Bytes, _: &'a Bytes) -> WatchVerdict<'a> {
-        Box::pin(async { Ok(()) })
-    }
-}
-
 struct Rig {
     history: Arc<MemoryHistory>,
     handle: WatchHandle,
-    member: Arc<Member>,
+    server: ServerHandle,
     client: WatchClient<Channel>,
 }
 
@@ -79,15 +45,19 @@ impl Rig {
         let history = Arc::new(MemoryHistory::default());
         let (handle, hub) = WatchHandle::new(history.clone());
         hub.spawn(|fault| panic!("{fault}")).unwrap();
-        let member = Arc::new(Member { has_leader: AtomicBool::new(true) });
-        let options = WatchOptions { progress_interval, max_request_bytes: limits::REQUEST_BYTES_MAX };
-        let service = WatchService::new(handle.clone(), member.clone(), member.clone(), member.clone(), options);
+        let mut parts = isolated_parts(DEADLINE, Clock::System);
+        parts.identity = Identity { cluster_id: 11, member_id: 22 };
+        parts.limits.request_bytes_max = limits::REQUEST_BYTES_MAX;
+        parts.progress.advance(1, 33);
+        let server = ServerHandle::new(parts);
+        set_leader(&server, 22);
+        let service = WatchService { server: server.clone(), hub: handle.clone(), progress_interval };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         tokio::spawn(serve(listener, service));
         let channel = Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
         let client = WatchClient::new(channel);
-        Self { history, handle, member, client: client.max_decoding_message_size(usize::MAX) }
+        Self { history, handle, server, client: client.max_decoding_message_size(usize::MAX) }
     }
 
     fn commit(&self, ops: &[Op]) {
@@ -109,11 +79,17 @@ impl Rig {
     }
 }
 
+/// Makes the member believe that `leader` leads; 0 stands for none.
+fn set_leader(server: &ServerHandle, leader: u64) {
+    server.node.published.update(&quorate_raft::Status { leader, ..Default::default() }, false);
+}
+
 /// Accepts connections and serves each on its own task.
 async fn serve(listener: TcpListener, service: WatchService) {
     loop {
         let (connection, _) = listener.accept().await.unwrap();
-        let service = TowerToHyperService::new(service.clone());
+        let service = service.clone();
+        let service = service_fn(move |request| service.clone().serve(request));
         tokio::spawn(async move {
             let http2 = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
             // The client may disconnect at any time.
@@ -332,7 +308,7 @@ async fn only_streams_that_require_a_leader_are_refused_without_one() {
     let mut content = rig.open().await;
     content.create(on("a")).await;
     assert!(content.next().await.unwrap().created);
-    rig.member.has_leader.store(false, Ordering::SeqCst);
+    set_leader(&rig.server, 0);
     let refused = rig.open_with(true).await.err().unwrap();
     assert_eq!((refused.code(), refused.message()), (Code::Unavailable, "etcdserver: no leader"));
     rig.commit(&[put("a", "1")]);

@@ -3,6 +3,7 @@
 use std::{future::poll_fn, net::SocketAddr, path::PathBuf};
 
 use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use tokio::{io::AsyncWriteExt, net::TcpStream, task::JoinHandle};
 use tonic::transport::Channel;
 use tonic_health::{
@@ -55,7 +56,7 @@ impl HealthFacts for Healthy {
     }
 }
 
-impl HttpHandler<Incoming> for HttpService {
+impl HttpHandler for HttpService {
     async fn handle(self, request: Request<Incoming>) -> Response<HttpBody> {
         self.answer(&request).await
     }
@@ -65,7 +66,7 @@ struct TestServer {
     address: SocketAddr,
     url: String,
     metrics: Arc<Metrics>,
-    stop: Stop,
+    stop: CancellationToken,
     served: JoinHandle<()>,
 }
 
@@ -87,7 +88,7 @@ async fn start_with(serves: Serves, config: &ServerConfig) -> TestServer {
     let listener = Listener::bind(&local(0), "listen-client-urls", config).unwrap();
     let (address, url) = (listener.local_addr().unwrap(), listener.url().to_owned());
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), false));
-    let stop = Stop::new();
+    let stop = CancellationToken::new();
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
     let limits = ConnectionLimits::new(config, ResponseBudget::new(1 << 20), 0);
     let served = tokio::spawn(serve(listener, serves, grpc().await, http, metrics.clone(), limits, stop.clone()));
@@ -171,7 +172,7 @@ async fn stop_closes_open_streams() {
     assert_eq!(watch.message().await.unwrap().unwrap().status, 1);
     let silent = TcpStream::connect(running.address).await.unwrap();
 
-    running.stop.stop();
+    running.stop.cancel();
     timeout(DEADLINE, running.served).await.unwrap().unwrap();
     assert!(watch.message().await.is_err());
     assert!(TcpStream::connect(running.address).await.is_err(), "nothing is accepted any more");
@@ -182,7 +183,7 @@ async fn stop_closes_open_streams() {
 async fn idle_server_stops() {
     let running = start(Serves::GrpcAndHttp).await;
     assert_eq!(check_health(&running.url).await, 1);
-    running.stop.stop();
+    running.stop.cancel();
     timeout(DEADLINE, running.served).await.unwrap().unwrap();
 }
 
@@ -193,7 +194,7 @@ async fn connections_beyond_the_limit_wait_for_a_free_slot() {
     let metrics = Arc::new(Metrics::new(&[], false));
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
     let limits = ConnectionLimits::with_slots(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0, 1);
-    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, http, metrics, limits, Stop::new()));
+    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, http, metrics, limits, CancellationToken::new()));
 
     let ask = b"GET /health HTTP/1.1\r\nhost: a\r\n\r\n";
     let mut first = TcpStream::connect(address).await.unwrap();
@@ -213,7 +214,7 @@ async fn connections_beyond_the_limit_wait_for_a_free_slot() {
 async fn handler_panic_closes_only_its_connection() {
     #[derive(Clone)]
     struct Panics;
-    impl HttpHandler<Incoming> for Panics {
+    impl HttpHandler for Panics {
         async fn handle(self, _: Request<Incoming>) -> Response<HttpBody> {
             panic!("on purpose")
         }
@@ -222,7 +223,7 @@ async fn handler_panic_closes_only_its_connection() {
     let (address, url) = (listener.local_addr().unwrap(), listener.url().to_owned());
     let metrics = Arc::new(Metrics::new(&[], false));
     let limits = ConnectionLimits::new(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0);
-    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, Panics, metrics, limits, Stop::new()));
+    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, Panics, metrics, limits, CancellationToken::new()));
     assert!(raw(address, b"GET / HTTP/1.1\r\nhost: a\r\n\r\n").await.is_empty());
     assert_eq!(check_health(&url).await, 1);
 }
@@ -301,7 +302,7 @@ async fn idle_connection_is_closed_for_a_new_one() {
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
     let limits = ConnectionLimits::with_slots(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0, 2);
     tokio::spawn(limits.enforce_limits());
-    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, http, metrics.clone(), limits, Stop::new()));
+    tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc().await, http, metrics.clone(), limits, CancellationToken::new()));
 
     // Both slots are taken: by an open stream and by an idle connection.
     let mut client = HealthClient::new(channel(&url).await);

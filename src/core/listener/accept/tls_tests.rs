@@ -4,6 +4,7 @@ use std::future::poll_fn;
 
 use ::http::StatusCode;
 use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use tonic::transport::{Channel, Endpoint};
 
 use super::*;
@@ -22,7 +23,7 @@ use crate::{
 #[derive(Clone)]
 struct WhoAmI;
 
-impl HttpHandler<Incoming> for WhoAmI {
+impl HttpHandler for WhoAmI {
     async fn handle(self, request: Request<Incoming>) -> Response<http::Body> {
         let certificate = request.extensions().get::<PeerCertificate>();
         let name = certificate.map_or_else(|| "anonymous".to_owned(), |certificate| certificate.common_name.to_string());
@@ -48,8 +49,11 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     let mut bound = Listener::bind_all(std::slice::from_ref(&url), ("listen-client-urls", ""), Some(&tls), &config).unwrap();
     let listener = bound.remove(0);
     let url = listener.url().to_owned();
-    let (metrics, limits, stop) =
-        (Arc::new(Metrics::new(&[], false)), ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0), Stop::new());
+    let (metrics, limits, stop) = (
+        Arc::new(Metrics::new(&[], false)),
+        ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0),
+        CancellationToken::new(),
+    );
     let grpc = tonic_health::server::health_reporter().1;
     tokio::spawn(serve(listener, Serves::GrpcAndHttp, grpc, WhoAmI, metrics, limits, stop));
 

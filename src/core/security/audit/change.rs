@@ -2,7 +2,9 @@
 //! effect afterwards.
 
 use quorate_proto::{
-    etcdserverpb::{RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request},
+    etcdserverpb::{
+        CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
+    },
     migration::{Begin, step::Action},
 };
 use serde::Serialize;
@@ -82,19 +84,37 @@ impl Change {
         Self::of("user change password", name)
     }
 
+    /// Describes a requested put.
+    pub(crate) fn put(put: &PutRequest) -> Self {
+        Self::of_keys("put", &put.key, &[])
+    }
+
+    /// Describes a requested delete.
+    pub(crate) fn delete(delete: &DeleteRangeRequest) -> Self {
+        Self::of_keys("delete", &delete.key, &delete.range_end)
+    }
+
+    /// Describes a requested compaction.
+    pub(crate) fn compact(compact: &CompactionRequest) -> Self {
+        Self::of("compact", compact.revision.to_string())
+    }
+
+    /// Describes a requested transaction.
+    pub(crate) fn txn(txn: &TxnRequest) -> Self {
+        let mut change = Self::plain("txn");
+        change.add_txn(txn);
+        change
+    }
+
     /// Describes a command that is requested. Returns `None` for reads and for commands that
     /// members create themselves.
     pub(crate) fn of_command(command: &Command) -> Option<Self> {
         Some(match command {
-            Command::Put(put) => Self::of_keys("put", &put.key, &[]),
-            Command::DeleteRange(delete) => Self::of_keys("delete", &delete.key, &delete.range_end),
-            Command::Txn(txn) => {
-                let mut change = Self::plain("txn");
-                change.add_txn(txn);
-                change
-            }
+            Command::Put(put) => Self::put(put),
+            Command::DeleteRange(delete) => Self::delete(delete),
+            Command::Txn(txn) => Self::txn(txn),
             Command::Tree(write) => Self::of_tree(write, &write.path, write.recursive),
-            Command::Compact(compact) => Self::of("compact", compact.revision.to_string()),
+            Command::Compact(compact) => Self::compact(compact),
             Command::LeaseGrant(grant) => Self::of("lease grant", lease(grant.id)),
             Command::LeaseRevoke(revoke) => Self::of("lease revoke", lease(revoke.id)),
             Command::Alarm(alarm) if alarm.action() == AlarmAction::Get => return None,

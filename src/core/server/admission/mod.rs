@@ -1,10 +1,9 @@
 //! Admission control: requests wait here, so that an overloaded member keeps its speed and memory.
 //!
-//! - [`write_admission`] limits the writes in progress, by the estimate of [`write_cost`].
+//! - [`write_admission`] limits the writes in progress, by an estimate of their cost.
 //! - [`response_budget`] limits the memory of responses that clients have not read yet.
 //! - [`pinned_records`] lets a large range be read in parts, so that it needs little of that memory.
 
 pub(crate) mod pinned_records;
 pub(crate) mod response_budget;
 pub(crate) mod write_admission;
-pub(crate) mod write_cost;

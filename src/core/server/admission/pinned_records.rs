@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::server::{SweepProgress, disk::sweep_progress::Pin};
+use crate::server::disk::sweep_progress::{Pin, SweepProgress};
 use quorate_state::mvcc::{KvList, MvccStore, View};
 use quorate_storage::{
     backend::{BackendError, Result},
@@ -23,8 +23,8 @@ pub(crate) struct PinnedRecords {
 impl PinnedRecords {
     /// Pins main revision `main`, at which the records were found.
     pub(crate) fn new(store: &Arc<MvccStore>, sweep: &Arc<SweepProgress>, main: i64, revisions: Vec<Revision>) -> Self {
-        // Pinned before the check. So the sweep of a compaction that the check does not see respects
-        // the pin.
+        // The revision is pinned before the compact revision is checked. So a compaction either
+        // shows in the check, or its sweep respects the pin.
         let pin = Some(sweep.pin(main)).filter(|_| main >= store.compact_revision());
         Self { store: Arc::clone(store), main, pin, revisions: revisions.into_iter() }
     }
@@ -52,8 +52,8 @@ impl PinnedRecords {
         self.pin.as_ref().is_some_and(Pin::holds)
     }
 
-    /// Reads the next records: up to `records_max`, and about `bytes_max` bytes. Returns `None` if one
-    /// was deleted.
+    /// Reads the next records: up to `records_max`, and about `bytes_max` bytes. Returns `None` if
+    /// one was deleted.
     ///
     /// # Errors
     /// If the disk can't be read or is damaged.
@@ -62,7 +62,7 @@ impl PinnedRecords {
         let wanted = &wanted[..wanted.len().min(records_max)];
         let read = View::new(self.store.backend().state(), self.main).copy_records(wanted, bytes_max);
         let part = match read {
-            // Checked after the read.
+            // A missing record is no damage if the pin has ended and a compaction has deleted it.
             Err(BackendError::Missing(_)) if !self.is_pinned() && self.main < self.store.compact_revision() => return Ok(None),
             part => part?,
         };
@@ -74,7 +74,7 @@ impl PinnedRecords {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::isolated_server;
+    use crate::server::testing::isolated_server;
     use quorate_state::mvcc::{WriteTxn, WriterDisk};
     use quorate_storage::backend::{Durable, Table, table::meta};
     use quorate_testing::MemoryStore;
@@ -84,34 +84,35 @@ mod tests {
         let server = isolated_server();
         let mut disk = WriterDisk::default();
         let put = |key: &'static str, disk: &mut WriterDisk| {
-            let mut txn = WriteTxn::begin(server.store(), disk);
+            let mut txn = WriteTxn::begin(&server.state.store, disk);
             let revision = txn.put(&key.into(), b"v", 0, None);
             txn.end();
             revision
         };
         let revision = put("k", &mut disk);
-        let mut records = PinnedRecords::new(server.store(), server.sweep(), revision.main, vec![revision]);
+        let mut records = PinnedRecords::new(&server.state.store, &server.sweep, revision.main, vec![revision]);
         records.release();
         let other = put("other", &mut disk);
-        server.store().compact(other.main).unwrap();
+        server.state.store.compact(other.main).unwrap();
         assert_eq!(records.next_part(1, 1).unwrap().unwrap().len(), 1);
     }
 
-    /// Regression: a member that installed a snapshot took the missing records for damage, and stopped.
+    /// Regression: a member that installed a snapshot took the missing records for damage, and
+    /// stopped.
     #[test]
     fn records_of_a_replaced_store_are_reported_as_deleted() {
         let server = isolated_server();
         let mut disk = WriterDisk::default();
-        let mut txn = WriteTxn::begin(server.store(), &mut disk);
+        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
         let revision = txn.put(&"k".into(), b"v", 0, None);
         txn.end();
-        let mut records = PinnedRecords::new(server.store(), server.sweep(), revision.main, vec![revision, revision]);
+        let mut records = PinnedRecords::new(&server.state.store, &server.sweep, revision.main, vec![revision, revision]);
         assert_eq!(records.next_part(1, 1).unwrap().unwrap().len(), 1);
         let received = Arc::new(MemoryStore::default());
         let compacted = 100i64.to_le_bytes();
         received.commit(&mut |batch| batch.put(Table::Meta, meta::COMPACT_REVISION, &compacted)).unwrap();
-        server.sweep().end_pins();
-        server.store().replace(received).unwrap();
+        server.sweep.end_pins();
+        server.state.store.replace(received).unwrap();
         assert!(records.next_part(1, 1).unwrap().is_none());
     }
 }

@@ -6,13 +6,14 @@
 //!
 //! | response | its part | when that is used up |
 //! |---|---|---|
-//! | large: above 1/32 of the budget | half; a single one may exceed it | waits before it is built, in the order of requests |
-//! | to other reads of many keys ("long") | a quarter | waits |
-//! | all others | a quarter more | waits |
-//! | the same, on connections without unread responses | a reserve of another quarter | waits |
+//! | *large*: above 1/32 of the budget | half; a single one may exceed it | waits in order |
+//! | *long*: to any other read of many keys | a quarter | waits |
+//! | *short*: all others | a quarter more | waits |
+//! | short, on a connection that reads its responses | another quarter, the *reserve* | waits |
 //!
-//! At most 8 long reads run at a time, 4 of them for one connection. A read that turns out to be
-//! large leaves them and takes one of 4 turns for large reads, so others never wait for it.
+//! A long read needs a *turn* to run. There are 8 turns, and one connection may hold 4 of them. A
+//! read that turns out to be large exchanges its turn for one of 4 turns for large reads, so other
+//! reads never wait for it.
 //!
 //! Large ranges with values are not built in one piece but sent in parts, which count as "long".
 //!
@@ -38,7 +39,7 @@ const LONG_READS_PER_CONNECTION: usize = 4;
 /// A response is large above this part of the budget. So all long reads that run at the same time
 /// build at most a quarter of it.
 const LARGE_PART: usize = 4 * LONG_READS_MAX;
-/// Parts that the free memory for long responses has space for, at least.
+/// A large range is sent in parts. One part may take 1/16 of the free memory for long responses.
 const PARTS_MIN: usize = 16;
 /// A connection with more unread bytes than this gets nothing of the reserve.
 const UNREAD_BYTES_FOR_RESERVE: usize = 256 * 1024;
@@ -131,8 +132,8 @@ impl ResponseBudget {
         turn
     }
 
-    /// Waits until the next part of a response may be read. It has begun, so it must not wait for
-    /// memory. Instead, its parts become smaller; see [`Self::part_bytes`].
+    /// Waits until the next part of a response may be read. The response has begun, so it must not
+    /// wait for memory. Instead, its parts become smaller; see [`Self::part_bytes`].
     pub(crate) async fn wait_for_part(&self, share: Option<&ReadShare>) -> ReadTurn {
         let of_connection = match share {
             Some(share) => Some(turn_of(&share.long_reads).await),
@@ -149,7 +150,8 @@ impl ResponseBudget {
 
     async fn wait_below(&self, bytes: usize) {
         loop {
-            // Created before the check, so that it notices what is freed in between.
+            // The future is created before the check, so that it notices memory that is freed in
+            // between.
             let freed = self.freed.notified();
             if self.unread() < bytes {
                 return;
@@ -177,12 +179,12 @@ impl ResponseBudget {
     }
 }
 
-/// Limits the reads of one connection, so that its reads wait for each other and not those of other
-/// connections for them. Reads inside this process have no such limit.
+/// Limits the long reads of one connection, so that a client with many reads does not delay the
+/// reads of other connections. Reads inside this process have no such limit.
 #[derive(Debug)]
 pub struct ReadShare {
     long_reads: Arc<Semaphore>,
-    /// For the only large read that may wait for memory or a turn.
+    /// Lets only one large read of the connection wait for memory or a turn at a time.
     large_wait: Semaphore,
 }
 
@@ -264,7 +266,8 @@ impl Reservation {
         self.large_turn.is_some()
     }
 
-    /// Reserves memory for a response of this size, if it is large. Returns `false` if there is none.
+    /// Reserves memory for a response of this size, if it is large. Returns `false` if there is
+    /// none.
     pub(crate) fn try_reserve(&mut self, bytes: usize) -> bool {
         if bytes <= self.budget.large_bytes() {
             return true;
@@ -273,7 +276,7 @@ impl Reservation {
         if self.reserved.as_ref().is_some_and(|reserved| reserved.num_permits() >= self.permits as usize) {
             return true;
         }
-        // Returned first. Otherwise two responses could wait for each other.
+        // The old reservation is released first. Otherwise two responses could wait for each other.
         self.reserved = None;
         self.reserved = Arc::clone(&self.budget.large).try_acquire_many_owned(self.permits).ok();
         self.reserved.is_some()
@@ -284,8 +287,8 @@ impl Reservation {
         self.permits > 0 && self.reserved.is_none()
     }
 
-    /// Waits for what [`Self::admit`] did not get: memory, and a little more in case that the response
-    /// has grown, and a turn for large reads. One read of each connection waits for them at a time.
+    /// Waits for the memory and the turn that [`Self::admit`] did not get. It reserves an eighth
+    /// more, in case the response has grown. Only one read of a connection waits at a time.
     pub(crate) async fn wait(&mut self, share: Option<&ReadShare>) {
         self.end_turn();
         let _place = match share {

@@ -12,8 +12,13 @@
 //! - Further writes wait. Connections take turns, so a client with few requests is served soon.
 //! - A write that has waited for [`WAIT_MAX`] in a long queue is refused. It is not refused at once,
 //!   because clients would send it again at once, and the refusals would use up the CPU.
-//! - After a refusal, the queue of that connection is limited to what it gets in half that time.
-//!   Further puts and transactions are refused after the same wait, but are not decoded.
+//! - After a refusal, the queue of that connection is limited to the number of its writes that were
+//!   admitted in half that time. Further puts and transactions are refused after the same wait, but
+//!   are not decoded.
+//!
+//! The part that a write takes is an estimate of the work that it causes on every member
+//! ([`cost_of`]). A small request can cause much work: it may compare a million keys, or write a
+//! stored value again. So the estimate reads the store for such operations, up to a small limit.
 
 use std::{
     pin::pin,
@@ -24,13 +29,20 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-use super::write_cost::WriteCost;
-use crate::{clock::Clock, server::Unavailable};
+use crate::{clock::Clock, server::unavailable::Unavailable};
+use quorate_state::{
+    apply::Command,
+    key_range::KeyRange,
+    mvcc::{MvccStore, RangeBudget, fits_in_budget},
+    tree::{Action, path},
+};
 
 /// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
-pub(crate) const CAPACITY: usize = 8192;
+const CAPACITY: usize = 8192;
 /// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1 KiB.
 const WAITING_KIB_MAX: usize = 256 * 1024;
 /// How long a write waits in a long queue.
@@ -40,14 +52,22 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(1);
 const SHORT_QUEUE: usize = 256;
 /// This many writes of one connection may always wait.
 const USEFUL_LENGTH_MIN: usize = 4;
+/// An operation costs one unit. So do these numbers of bytes and of scanned keys.
+const BYTES_PER_UNIT: usize = 4096;
+const KEYS_PER_UNIT: usize = 16;
+/// What the estimate reads at most.
+const ESTIMATE_BUDGET: RangeBudget = RangeBudget { keys_max: 1024, bytes_max: 2 << 20 };
+/// The highest cost of a write, which is also that of writes above [`ESTIMATE_BUDGET`]. Two such
+/// writes still leave a fifth of the capacity for others.
+const UNITS_MAX: usize = CAPACITY * 2 / 5;
 
-/// See the module.
+/// The capacity for writes, and the writes that wait for it.
 pub struct WriteAdmission {
     capacity: Arc<Semaphore>,
     /// Each waiting write has a clone.
     waiting: Arc<()>,
     waiting_kib: Semaphore,
-    /// For writes without a connection.
+    /// The queue for writes from inside this process, which have no connection.
     local: WriteQueue,
 }
 
@@ -58,12 +78,13 @@ pub struct WriteQueue {
     waiting: AtomicUsize,
     /// Counts the writes that were admitted after waiting.
     admitted: AtomicUsize,
-    /// The length beyond which writes would wait in vain. 0 unless one was refused since the queue was empty.
+    /// The queue length beyond which a write would time out. It is 0, which means no limit, unless
+    /// a write was refused since the queue was last empty.
     useful_length: AtomicUsize,
 }
 
 impl WriteQueue {
-    /// Whether another write would wait in vain. It need not be decoded then.
+    /// Whether another write would time out in this queue. Such a write need not be decoded then.
     pub fn is_full(&self) -> bool {
         (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
     }
@@ -101,7 +122,7 @@ impl WriteAdmission {
             return Ok(permit);
         }
         let _memory = self.waiting_kib.try_acquire_many((bytes / 1024) as u32).map_err(|_| Unavailable::TooManyRequests)?;
-        // In a box, so that writes that do not wait need no space for it.
+        // The future of the wait is boxed, so that it does not enlarge the future of every write.
         Box::pin(self.wait(cost, queue.unwrap_or(&self.local), clock, timeout)).await
     }
 
@@ -136,12 +157,89 @@ impl WriteAdmission {
     }
 }
 
+/// The cost of a write.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteCost {
+    /// Its part of [`CAPACITY`].
+    pub units: u32,
+    /// The size of the request.
+    pub bytes: usize,
+}
+
+/// Returns the cost of a command. `None` if it has priority and never waits.
+pub(crate) fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost> {
+    let mut reads = StoreReads::default();
+    let operations = match command {
+        Command::Put(put) => reads.add_put(put),
+        Command::Txn(txn) => reads.add_txn(txn),
+        // Each key can be deleted only once, so repeated deletes are cheap.
+        Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
+        Command::Tree(write) if write.action() != Action::Expire => {
+            reads.0.extend(write.refresh.then(|| KeyRange::One(write.path.clone())));
+            1 + path::parents(&write.path).count()
+        }
+        _ => return None,
+    };
+    let bytes = command.body_len();
+    let units = 1 + operations + bytes / BYTES_PER_UNIT + reads.units(store).unwrap_or(UNITS_MAX);
+    Some(WriteCost { units: units.min(UNITS_MAX) as u32, bytes })
+}
+
+/// The ranges that a write scans, and the keys whose values it writes again.
+#[derive(Default)]
+struct StoreReads(Vec<KeyRange>);
+
+impl StoreReads {
+    /// Adds the reads of both branches. Returns the number of operations with the larger one.
+    fn add_txn(&mut self, txn: &TxnRequest) -> usize {
+        let compares: usize = txn.compare.iter().map(|compare| self.add_range(&compare.key, &compare.range_end)).sum();
+        let [success, failure]: [usize; 2] = [&txn.success, &txn.failure].map(|ops| {
+            let operations = ops.iter().map(|op| match &op.request {
+                Some(Request::RequestPut(put)) => self.add_put(put),
+                Some(Request::RequestRange(range)) => self.add_range(&range.key, &range.range_end),
+                Some(Request::RequestTxn(nested)) => self.add_txn(nested),
+                Some(Request::RequestDeleteRange(_)) | None => 1,
+            });
+            operations.sum()
+        });
+        compares + success.max(failure)
+    }
+
+    fn add_put(&mut self, put: &PutRequest) -> usize {
+        self.0.extend(put.ignore_value.then(|| KeyRange::One(put.key.clone())));
+        1
+    }
+
+    fn add_range(&mut self, key: &Bytes, end: &Bytes) -> usize {
+        self.0.extend((!end.is_empty()).then(|| KeyRange::new(key, end)));
+        1
+    }
+
+    /// Returns the cost of these reads, or `None` if they exceed [`ESTIMATE_BUDGET`].
+    fn units(&self, store: &MvccStore) -> Option<usize> {
+        if self.0.is_empty() {
+            return Some(0);
+        }
+        let (view, _) = store.view_at(0).ok().filter(|_| self.0.len() < ESTIMATE_BUDGET.keys_max)?;
+        let mut left = ESTIMATE_BUDGET;
+        // An error may come from a compaction. If it is damage, the apply thread reports it.
+        let fits = self.0.iter().all(|range| fits_in_budget(&view, range, &mut left).unwrap_or(false));
+        let (keys, bytes) = (ESTIMATE_BUDGET.keys_max - left.keys_max, ESTIMATE_BUDGET.bytes_max - left.bytes_max);
+        fits.then_some(keys / KEYS_PER_UNIT + bytes / BYTES_PER_UNIT)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest};
 
     use super::*;
-    use crate::clock::now;
+    use crate::{clock::now, server::testing::isolated_server};
+    use quorate_state::{
+        mvcc::{WriteTxn, WriterDisk},
+        tree::TreeWrite,
+    };
     use quorate_testing::SimulatedClock;
 
     const ALL: WriteCost = WriteCost { units: CAPACITY as u32, bytes: 0 };
@@ -178,5 +276,27 @@ mod tests {
         let steps =
             [Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, TIMEOUT].map(|wait| (refused_after(wait), admission.local.is_full()));
         assert_eq!(steps, [(0, false), (10, true), (0, true), (SHORT_QUEUE, false)]);
+    }
+
+    #[test]
+    fn small_requests_cost_what_they_read() {
+        let (server, mut disk) = (isolated_server(), WriterDisk::default());
+        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
+        for number in 0..2000 {
+            txn.put(&format!("k{number:04}").into(), b"", 0, None);
+        }
+        txn.put(&"/large".into(), &vec![0; 1 << 20], 0, None);
+        txn.end();
+        let units = |command| cost_of(&command, &server.state.store).map(|cost| cost.units as usize);
+        let put = |ignore_value| Command::Put(PutRequest { key: "/large".into(), ignore_value, ..Default::default() });
+        assert_eq!([false, true].map(put).map(units), [Some(2), Some(258)]);
+        let refresh = TreeWrite { path: "/large".into(), refresh: true, ..Default::default() };
+        assert_eq!(units(Command::Tree(Box::new(refresh))), Some(258));
+        let compare = |end: &'static str| {
+            let compare = vec![Compare { key: "k".into(), range_end: end.into(), ..Default::default() }];
+            Command::Txn(TxnRequest { compare, ..Default::default() })
+        };
+        assert_eq!(["k0003", "l"].map(compare).map(units), [Some(2), Some(UNITS_MAX)]);
+        assert_eq!(units(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })), None);
     }
 }

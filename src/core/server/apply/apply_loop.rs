@@ -9,12 +9,19 @@ use std::{
 use crossbeam_channel::Receiver;
 use parking_lot::{Mutex, RwLock};
 
+use super::apply_progress::ApplyProgress;
 use crate::{
     clock::Clock,
     server::{
-        ApplyProgress, ApplyTask, CompactHashes, FlushSignal, LeaseClock, PendingRequests, Progress, ResponseBudget,
-        SweepProgress,
-        consensus::{node_handle::NodeHandle, pending_requests::Delivery},
+        admission::response_budget::ResponseBudget,
+        consensus::{
+            node_handle::NodeHandle,
+            pending_requests::{Delivery, PendingRequests},
+            tasks::{ApplyTask, Progress},
+        },
+        corruption::compact_hashes::CompactHashes,
+        disk::{flusher::FlushSignal, sweep_progress::SweepProgress},
+        leases::clock::LeaseClock,
         metrics::{AppliedCounts, Metrics},
         watch::watch_loop::WatchHandle,
     },
@@ -96,7 +103,7 @@ impl ApplyLoop {
         match task {
             ApplyTask::Entries(entries) => self.entries(&entries, queued),
             ApplyTask::Leadership { term, leader, is_self } => {
-                // The loss of a leader does not count, only the next one.
+                // A change is counted when a new leader is known, not when the old one is lost.
                 if leader != 0 && leader != self.known_leader {
                     self.metrics.leader_changes_seen.inc();
                     self.known_leader = leader;
@@ -148,7 +155,8 @@ impl ApplyLoop {
                 let ends_batch = caused.contains(&Effect::AuthenticationReceived);
                 effects.extend(caused);
                 if ends_batch {
-                    // Later entries may have records that open watches must not see.
+                    // A live migration has enabled authentication. Open watches must end before
+                    // they get the records of later entries.
                     break;
                 }
             }
@@ -186,7 +194,7 @@ impl ApplyLoop {
                 Effect::ConfChange { index, accepted, configuration } => {
                     let (index, accepted, configuration) = (*index, *accepted, configuration.clone());
                     self.node.progress(Progress::ConfChange { index, accepted, configuration });
-                    // A new member needs a snapshot that contains it.
+                    // A snapshot for a new member is read from the disk, and must list that member.
                     self.flush.now();
                 }
                 Effect::MemberRemoved { member } => {
@@ -222,7 +230,7 @@ impl ApplyLoop {
         let state = self.backend.state();
         let (bytes, changes) = (state.active.bytes(), state.active.len());
         drop(state);
-        if self.flush.wants(bytes, changes) {
+        if FlushSignal::wants(bytes, changes) {
             self.flush.now();
         }
         if bytes > OVERLAY_BYTES_MAX {

@@ -12,9 +12,7 @@ use quorate_proto::peer as wire;
 use tokio::sync::oneshot;
 
 use crate::peer::message_type;
-use quorate_raft::{AppliedState, Configuration, Followers, LogFault};
-
-use super::{node_handle::ReadError, node_loop::ProposedChange};
+use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 
 /// Limit of queued proposals. Further ones are refused.
 const PROPOSALS_MAX: usize = 20_000;
@@ -133,11 +131,34 @@ struct Shared {
     closed: bool,
 }
 
-/// See the module.
+/// The queues of the node loop, shared by all threads that send to it.
 #[derive(Default)]
 pub(crate) struct Mailbox {
     shared: Mutex<Shared>,
     wake: Condvar,
+}
+
+/// A proposed membership change.
+#[derive(Debug)]
+pub(crate) struct ProposedChange {
+    /// The proposal id, under which the request waits for the outcome.
+    pub id: u64,
+    pub change: MembershipChange,
+    /// The command for the state machine.
+    pub context: Bytes,
+}
+
+/// Why there is no read index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReadError {
+    /// Another member leads now, so it is unknown whether the read index is complete. Retrying is
+    /// safe.
+    #[error("leadership moved while a read waited")]
+    LeaderChanged,
+    #[error("too many reads wait for consensus")]
+    QueueFull,
+    #[error("this member is stopping")]
+    Stopped,
 }
 
 /// Why the mailbox refused an item.
@@ -189,7 +210,7 @@ impl Mailbox {
                     message_type::APPEND if !message.entries.is_empty() => {
                         inbox.appends.add(&message, Load { messages: APPENDS_MAX, bytes: APPEND_BYTES_MAX })
                     }
-                    // Always fits, as long as each follower keeps its limit.
+                    // Forwarded proposals always fit, as long as each follower keeps to its limit.
                     message_type::PROPOSE => {
                         let (messages, bytes) = (FOLLOWERS_MAX * FORWARDED_MAX, FOLLOWERS_MAX * FORWARDED_BYTES_MAX);
                         inbox.forwarded.add(&message, Load { messages, bytes })

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::server::{metrics::Metrics, now};
+use crate::{clock::now, server::metrics::Metrics};
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 
 /// Forwards all calls to the log. Each write is one sync, so its time is reported as the sync time.

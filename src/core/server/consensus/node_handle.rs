@@ -10,10 +10,10 @@ use quorate_proto::peer as wire;
 use tokio::sync::{oneshot, watch};
 
 use super::{
-    mailbox::{Control, Mailbox, MailboxError},
-    node_loop::ProposedChange,
+    mailbox::{Control, Mailbox, MailboxError, ProposedChange, ReadError},
+    tasks::Progress,
 };
-use crate::server::{Progress, Unavailable};
+use crate::server::unavailable::Unavailable;
 use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status};
 
 impl From<MailboxError> for Unavailable {
@@ -25,19 +25,6 @@ impl From<MailboxError> for Unavailable {
     }
 }
 
-/// Why there is no read index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
-    /// Another member leads now, so it is unknown whether the read index is complete. Retrying is
-    /// safe.
-    #[error("leadership moved while a read waited")]
-    LeaderChanged,
-    #[error("too many reads wait for consensus")]
-    QueueFull,
-    #[error("this member is stopping")]
-    Stopped,
-}
-
 /// The state of consensus on this member at the end of the loop's last turn.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeStatus {
@@ -46,11 +33,11 @@ pub struct NodeStatus {
     pub leader: u64,
     pub role: Role,
     pub committed: u64,
-    /// As reported to the loop. The state machine may be further.
+    /// The applied index as reported to the loop. The state machine may be ahead of it.
     pub applied: u64,
     pub last_index: u64,
-    /// There is no other member, not even a learner, and everything that others may have shown is
-    /// applied.
+    /// Whether there is no other member, not even a learner. It is set only when this member has
+    /// applied every entry that a removed member may have served to clients.
     pub is_alone: bool,
 }
 
@@ -70,8 +57,8 @@ pub(crate) struct PublishedStatus {
 }
 
 impl PublishedStatus {
-    /// Must be called before any effect of `status` leaves this member. So an acknowledged write is
-    /// never above the published commit index.
+    /// Publishes the status. This must happen before any effect of `status` leaves this member. So
+    /// an acknowledged write is never above the published commit index.
     pub(crate) fn update(&self, status: &Status, is_alone: bool) {
         let lone = if status.decides_alone { status.committed } else { 0 };
         self.lone_read_index.store(lone, Ordering::Release);
@@ -113,13 +100,14 @@ impl NodeHandle {
         self.mailbox.queue_proposal(id, data).map_err(Unavailable::from)
     }
 
-    /// Queues a membership change; `id` as in [`Self::queue_proposal`]. It waits until earlier changes are
-    /// applied.
+    /// Queues a membership change; `id` as in [`Self::queue_proposal`]. It waits until earlier
+    /// changes are applied.
     pub(crate) fn queue_change(&self, id: u64, change: MembershipChange, context: Bytes) -> Result<(), Unavailable> {
         self.mailbox.queue_change(ProposedChange { id, change, context }).map_err(Unavailable::from)
     }
 
-    /// How far the other members are. `None` if this member does not lead or is stopping.
+    /// Returns how much of the log each member has. `None` if this member does not lead or is
+    /// stopping.
     pub(crate) async fn followers(&self) -> Option<Followers> {
         let (reply, answer) = oneshot::channel();
         self.mailbox.control(Control::Followers(reply));

@@ -25,19 +25,19 @@ use std::{
 
 use tokio::sync::watch;
 
-pub(crate) use self::changes::ProposedChange;
 use self::{
     changes::QueuedChanges, forwarded::ForwardedProposals, queued_proposals::QueuedProposals, reads::PendingReads,
     stalled_disk::StalledDisk,
 };
 use super::{
-    mailbox::{Control, Inbox, Mailbox},
-    node_handle::{NodeHandle, PublishedStatus, ReadError},
+    mailbox::{Control, Inbox, Mailbox, ReadError},
+    node_handle::{NodeHandle, PublishedStatus},
+    tasks::ApplyTask,
 };
 use crate::{
     clock::Clock,
     peer::{SharedTransport, message_type},
-    server::{ApplyTask, Unavailable, metrics::Metrics},
+    server::{metrics::Metrics, unavailable::Unavailable},
 };
 use quorate_raft::{
     AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite, Node, NodeOptions, Role, recover,
@@ -110,13 +110,13 @@ pub struct Wiring {
     pub metrics: Arc<Metrics>,
 }
 
-/// Consensus on one member. See the module.
+/// Drives the Raft node of one member, turn by turn.
 pub struct NodeLoop {
     options: LoopOptions,
     node: Node,
     log: Arc<dyn LogStore>,
     writer: Option<Box<dyn GroupWriter>>,
-    /// Number of the last write that is with the writer; 0 if all are durable.
+    /// Number of the last write that was passed to the writer; 0 if all are durable.
     writing: u64,
     mailbox: Arc<Mailbox>,
     inbox: Inbox,
@@ -131,8 +131,8 @@ pub struct NodeLoop {
     backlog: Backlog,
     is_sole_voter: bool,
     is_alone: bool,
-    /// The commit index when this member became the only one. A removed member may have shown
-    /// entries up to it before they are applied here.
+    /// The commit index when this member became the only one. A removed member may have served
+    /// entries up to it to clients before they are applied here.
     alone_since_index: u64,
     first_wait_skipped: bool,
     next_tick: Instant,
@@ -232,7 +232,7 @@ impl NodeLoop {
         }
     }
 
-    /// Does what must happen before the first turn.
+    /// Prepares the first turn.
     ///
     /// # Errors
     /// A fault of the log.
@@ -558,7 +558,7 @@ impl NodeLoop {
     }
 }
 
-/// Committed entries that are with the apply thread: last index and size of each batch.
+/// Committed entries that wait for the apply thread: the last index and size of each batch.
 #[derive(Default)]
 struct Backlog {
     batches: VecDeque<(u64, usize)>,

@@ -16,14 +16,15 @@ use parking_lot::{Condvar, Mutex};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
 
 use super::{
-    mailbox::FORWARDED_BYTES_MAX,
-    node_handle::{NodeHandle, ReadError},
+    mailbox::{FORWARDED_BYTES_MAX, ReadError},
+    node_handle::NodeHandle,
     node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
+    tasks::{ApplyTask, Progress},
 };
 use crate::{
     clock::Clock,
     peer::{NoPeers, SharedTransport, Transport, message_type},
-    server::{ApplyTask, Progress, Unavailable},
+    server::unavailable::Unavailable,
 };
 use quorate_raft::{
     AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange, NodeOptions,

@@ -12,8 +12,16 @@ use crate::{
         SnapshotTransferEvent,
     },
     server::{
-        ChangeError, ReceivedSnapshots, RemovalConfirmations, ServerHandle, Unavailable, corruption::Comparison,
-        members::directory_conflicts::DirectoryConflicts,
+        corruption::{Comparison, hashes::hash_here},
+        disk::snapshots::ReceivedSnapshots,
+        handle::ServerHandle,
+        leases::renewals::{lease_time_left_here, renew_leases_here},
+        members::{
+            changes::{ChangeError, promote_member_here},
+            directory_conflicts::DirectoryConflicts,
+            removal::RemovalConfirmations,
+        },
+        unavailable::Unavailable,
     },
 };
 use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
@@ -28,17 +36,17 @@ pub struct PeerHandler {
 
 impl Inbound for PeerHandler {
     fn deliver(&self, mut messages: Vec<wire::Message>) {
-        let members = self.server.state().members.read();
+        let members = self.server.state.members.read();
         messages.retain(|message| !members.is_removed(message.from));
         drop(members);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
             self.link_event(batch[0].from, LinkEvent::Received { bytes: batch.iter().map(Message::encoded_len).sum() });
         }
-        self.server.node().deliver(messages);
+        self.server.node.deliver(messages);
     }
 
     fn is_removed(&self, member: u64) -> bool {
-        self.server.state().members.read().is_removed(member)
+        self.server.state.members.read().is_removed(member)
     }
 
     fn votes(&self) -> bool {
@@ -46,57 +54,57 @@ impl Inbound for PeerHandler {
     }
 
     fn removal_reported(&self, by: u64, by_voter: bool) {
-        self.removal.confirm(by, by_voter, &self.server.state().members.read(), self.server.clock().now());
+        self.removal.confirm(by, by_voter, &self.server.state.members.read(), self.server.clock.now());
     }
 
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
         let Err(disagreement) = verdict else { return self.directory_conflicts.agrees(member) };
         let must_stop = {
-            let members = self.server.state().members.read();
-            let own = self.server.identity().member_id;
+            let members = self.server.state.members.read();
+            let own = self.server.identity.member_id;
             self.directory_conflicts.disagrees(member, disagreement.knew_this_member, own, &members)
         };
         if let Some(reason) = must_stop {
-            self.server.report_fault(reason);
+            (self.server.on_fault)(reason);
         }
     }
 
     fn unreachable(&self, member: u64) {
         self.link_event(member, LinkEvent::SendFailed);
-        self.server.node().unreachable(member);
+        self.server.node.unreachable(member);
     }
 
     fn link_event(&self, member: u64, event: LinkEvent) {
         // A caller can claim any id. Only those of members become labels.
-        if self.server.state().members.read().get(member).is_some() {
-            self.server.metrics().link_event(self.server.identity().member_id, member, event);
+        if self.server.state.members.read().get(member).is_some() {
+            self.server.metrics.link_event(self.server.identity.member_id, member, event);
         }
     }
 
     fn snapshot_sent(&self, member: u64, ok: bool) {
-        self.server.node().snapshot_sent(member, ok);
+        self.server.node.snapshot_sent(member, ok);
     }
 
     fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
-        self.server.metrics().snapshot_transfer(member, moves);
+        self.server.metrics.snapshot_transfer(member, moves);
     }
 
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
-        let sink = self.received.begin(header, self.server.node().clone())?;
+        let sink = self.received.begin(header, self.server.node.clone())?;
         Some(Box::new(MeasuredSink { sink, server: self.server.clone() }))
     }
 
     fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
         let server = self.server.clone();
         Box::pin(
-            async move { server.renew_leases_here(&ids).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader)) },
+            async move { renew_leases_here(&server, &ids).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader)) },
         )
     }
 
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
         let server = self.server.clone();
         Box::pin(async move {
-            server.lease_time_left_here(id, keys).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader))
+            lease_time_left_here(&server, id, keys).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader))
         })
     }
 
@@ -104,7 +112,7 @@ impl Inbound for PeerHandler {
         use wire::PromoteVerdict as Verdict;
         let server = self.server.clone();
         Box::pin(async move {
-            Ok(match server.promote_member_here(id).await {
+            Ok(match promote_member_here(&server, id).await {
                 Ok(()) => Verdict::Promoted,
                 Err(ChangeError::NotLeader) => Verdict::NotLeader,
                 Err(ChangeError::LearnerNotReady) => Verdict::LearnerNotReady,
@@ -121,13 +129,13 @@ impl Inbound for PeerHandler {
 
     fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply> {
         let server = self.server.clone();
-        Box::pin(async move { server.hash_here(scope).await })
+        Box::pin(async move { hash_here(&server, scope).await })
     }
 
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool> {
         let server = self.server.clone();
         Box::pin(async move {
-            let has = |kind, member| server.state().alarms.read().has(kind, member);
+            let has = |kind, member| server.state.alarms.read().has(kind, member);
             server.linearizable().await.map_err(status)?;
             if !matches!(step, RepairStep::Report) || !has(AlarmKind::Damaged, member) {
                 let action = if matches!(step, RepairStep::Finish) { AlarmAction::Deactivate } else { AlarmAction::Activate };
@@ -135,7 +143,8 @@ impl Inbound for PeerHandler {
                 outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
             }
             if let RepairStep::Fetch(link) = step {
-                // Two wrong copies would outvote the right one.
+                // This member sends its data only if a quorum has the same. If it were damaged too,
+                // two wrong copies would outvote the right one.
                 if !(Comparison { server: server.clone(), link }).is_confirmed().await {
                     return Err(tonic::Status::unavailable("no quorum has the same data as this member"));
                 }
@@ -146,7 +155,7 @@ impl Inbound for PeerHandler {
     }
 
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
-        let known = self.server.state().members.read();
+        let known = self.server.state.members.read();
         let members = known.iter().map(|member| wire::ClusterMember {
             id: member.id,
             name: member.name.clone(),
@@ -155,12 +164,12 @@ impl Inbound for PeerHandler {
             is_learner: member.is_learner,
         });
         wire::ClusterAnswer {
-            cluster_id: self.server.identity().cluster_id,
+            cluster_id: self.server.identity.cluster_id,
             members: members.collect(),
             was_removed: known.is_removed(member),
             cluster_version: known.cluster_version().unwrap_or_default().to_owned(),
             server_version: SERVER_VERSION.to_owned(),
-            term: self.server.applied_term(),
+            term: self.server.progress.term(),
         }
     }
 }
@@ -177,12 +186,13 @@ impl SnapshotSink for MeasuredSink {
     }
 
     fn finish(self: Box<Self>) -> Result<u64, String> {
-        let _timer = self.server.metrics().snap_db_fsync_duration.start_timer();
+        let _timer = self.server.metrics.snap_db_fsync_duration.start_timer();
         self.sink.finish()
     }
 }
 
-/// The calling member retries with the current leader.
+/// Converts the error to `Unavailable`, after which the calling member retries with the current
+/// leader.
 fn status(error: Unavailable) -> tonic::Status {
     tonic::Status::unavailable(error.to_string())
 }

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::server::{
-    Unavailable,
     admission::{response_budget::BudgetCharge, write_admission::WritePermit},
+    unavailable::Unavailable,
 };
 use quorate_state::{apply::Reply, refusal::Refusal};
 
@@ -106,8 +106,8 @@ impl PendingRequests {
         }
     }
 
-    /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader, and
-    /// must not block new writes until they time out.
+    /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader,
+    /// and must not block new writes until they time out.
     pub(crate) fn leader_changed(&self) {
         self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
     }

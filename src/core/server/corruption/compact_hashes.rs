@@ -3,8 +3,9 @@
 //! Like etcd, a member keeps the hashes of its last ten compactions and answers HashKV for these
 //! revisions from them. So members can be compared at a revision that all of them have compacted.
 //!
-//! Such a hash reads all data. So a large database computes it only after enough revisions. At the
-//! compactions in between it hashes the compacted changes, which HashKV does not use.
+//! Such a hash reads all data. So a database above 128 MiB computes it only about once in as many
+//! revisions as it has pages of 4 KiB. At the compactions in between it hashes the compacted
+//! changes, which HashKV does not use.
 //!
 //! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
 //! that compaction waits for the hash, because changes under an open view would make the file grow.
@@ -15,19 +16,19 @@ use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::server::{FlushSignal, SweepProgress};
+use crate::server::disk::{flusher::FlushSignal, sweep_progress::SweepProgress};
 use quorate_state::mvcc::{View, hash_changes_in, hash_view};
 use quorate_storage::backend::{Backend, BackendError, Pin};
 
-/// Number of hashes kept. Source: etcd.
+/// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 const HASHES_MAX: usize = 10;
 
 /// Up to this size, each compaction hashes all data.
 const SMALL_BYTES: u64 = 128 << 20;
 /// Above it, this many bytes are hashed per revision on average.
 const BYTES_PER_REVISION: u64 = 4096;
-/// Takes the place of the compact revision for a hash of changes. So it is never compared with a hash
-/// of all data.
+/// Takes the place of the compact revision for a hash of changes. So it is never compared with a
+/// hash of all data.
 const CHANGES_ONLY: i64 = i64::MIN;
 
 struct Hash {
@@ -102,7 +103,7 @@ impl HashJobs {
 impl Job {
     fn run(self) -> Result<(), BackendError> {
         let hash = if self.is_full { hash_view } else { hash_changes_in }(&self.view, self.compact_revision)?;
-        // No request may be waiting for it any more.
+        // This fails if the hash has been dropped from the list meanwhile.
         let _ = self.value.send(Some(hash));
         Ok(())
     }
@@ -159,7 +160,8 @@ impl CompactHashes {
     }
 }
 
-/// Periods are powers of two, so that members with different sizes have common ones.
+/// Whether this compaction hashes all data. The period between such hashes is a power of two, so
+/// that members with files of different sizes have some of them in common.
 fn is_full_hash_due(bytes: u64, previous: i64, revision: i64) -> bool {
     let period = (bytes / BYTES_PER_REVISION).next_power_of_two().cast_signed();
     bytes <= SMALL_BYTES || previous.div_euclid(period) != revision.div_euclid(period)

@@ -5,8 +5,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
 
-use super::ServerHandle;
-use crate::peer::{HashLink, HashScope};
+use super::hashes::hash_here;
+use crate::{
+    peer::{HashLink, HashScope},
+    server::handle::ServerHandle,
+};
 use quorate_state::{alarm::AlarmKind, membership::quorum};
 use quorate_storage::backend::DAMAGE_REMEDY;
 
@@ -16,20 +19,20 @@ const AT_START_WITHIN: Duration = Duration::from_millis(500);
 
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
 pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
-    let (alarms, own) = (server.state().alarms.read(), server.identity().member_id);
+    let (alarms, own) = (server.state.alarms.read(), server.identity.member_id);
     let reason = if alarms.has(AlarmKind::RepairRequested, own) {
         "an operator has requested a repair"
     } else {
         "found data inconsistency with peers"
     };
-    // After `--force-new-cluster`, no other copy is left.
-    (alarms.has(AlarmKind::Damaged, own) && !server.node().status().is_alone).then(|| format!("{reason}; {DAMAGE_REMEDY}"))
+    // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
+    (alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone).then(|| format!("{reason}; {DAMAGE_REMEDY}"))
 }
 
 /// Whether the connected voters are a quorum without `member`.
 pub(crate) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
     let voters: Vec<_> = server.members().iter().filter(|known| !known.is_learner).map(|voter| voter.id).collect();
-    let is_connected = |id| id == server.identity().member_id || server.transport().active_since(id).is_some();
+    let is_connected = |id| id == server.identity.member_id || server.transport.active_since(id).is_some();
     voters.iter().filter(|id| **id != member && is_connected(**id)).count() >= quorum(voters.len())
 }
 
@@ -61,9 +64,9 @@ struct Answer {
 impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it differs.
     pub(crate) async fn at_start(&self) -> Option<String> {
-        let scope = self.changes_after(self.server.store().current_revision() - REVISIONS_AT_START);
-        match self.server.clock().timeout(AT_START_WITHIN, self.compare(scope)).await {
-            Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity().member_id) => {
+        let scope = self.changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START);
+        match self.server.clock.timeout(AT_START_WITHIN, self.compare(scope)).await {
+            Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity.member_id) => {
                 return Some(format!("found data inconsistency with peers; {DAMAGE_REMEDY}"));
             }
             Ok(Verdict::Decided { .. }) => tracing::info!("initial corruption checking passed; no corruption"),
@@ -74,17 +77,17 @@ impl Comparison {
 
     /// Compares all data. Returns whether a quorum has the same as this member.
     pub(crate) async fn is_confirmed(&self) -> bool {
-        let verdict = self.compare(HashScope::History(self.server.store().current_revision())).await;
-        matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity().member_id))
+        let verdict = self.compare(HashScope::History(self.server.state.store.current_revision())).await;
+        matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity.member_id))
     }
 
     /// Compares new changes and compactions while this member leads. It never returns.
     pub(crate) async fn run_incremental(self, interval: Duration) {
-        let store = self.server.store();
+        let store = &self.server.state.store;
         let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
         let mut previous = checked;
         loop {
-            self.server.clock().sleep(interval).await;
+            self.server.clock.sleep(interval).await;
             let (current, compact) = (store.current_revision(), store.compact_revision());
             let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
             // A new leader repeats the last interval, which its predecessor may have missed.
@@ -105,20 +108,20 @@ impl Comparison {
     pub(crate) async fn run_full(self, interval: Duration) {
         tracing::info!(?interval, "enabled corruption checking");
         loop {
-            self.server.clock().sleep(interval).await;
+            self.server.clock.sleep(interval).await;
             if self.is_responsible() {
-                let agree = self.check(HashScope::History(self.server.store().current_revision())).await;
+                let agree = self.check(HashScope::History(self.server.state.store.current_revision())).await;
                 tracing::info!(agree, "finished peer corruption check");
             }
         }
     }
 
     fn is_responsible(&self) -> bool {
-        self.server.is_leader() && !self.server.node().status().is_alone
+        self.server.is_leader() && !self.server.node.status().is_alone
     }
 
     fn changes_after(&self, revision: i64) -> HashScope {
-        let store = self.server.store();
+        let store = &self.server.state.store;
         HashScope::Changes { after: revision.max(store.compact_revision()).max(0), to: store.current_revision() }
     }
 
@@ -143,14 +146,14 @@ impl Comparison {
     async fn compare(&self, scope: HashScope) -> Verdict {
         let mut members = self.server.members();
         let voters = members.iter().filter(|member| !member.is_learner).count();
-        members.retain(|member| !self.server.state().alarms.read().has(AlarmKind::Damaged, member.id));
+        members.retain(|member| !self.server.state.alarms.read().has(AlarmKind::Damaged, member.id));
         let answers = join_all(members.into_iter().map(|member| self.ask(member.id, !member.is_learner, scope))).await;
         judge(&answers.into_iter().flatten().collect::<Vec<_>>(), voters)
     }
 
     async fn ask(&self, member: u64, votes: bool, scope: HashScope) -> Option<Answer> {
-        let is_own = member == self.server.identity().member_id;
-        let hash = if is_own { self.server.hash_here(scope).await } else { self.link.hash(member, scope).await };
+        let is_own = member == self.server.identity.member_id;
+        let hash = if is_own { hash_here(&self.server, scope).await } else { self.link.hash(member, scope).await };
         let hash = hash.inspect_err(|status| {
             tracing::debug!(member_id = format!("{member:x}"), reason = status.message(), "no hash from a member");
         });

@@ -3,51 +3,47 @@
 use quorate_proto::peer::HashReply;
 use tonic::Status;
 
-use super::ServerHandle;
-use crate::peer::HashScope;
+use crate::{peer::HashScope, server::handle::ServerHandle};
 use quorate_state::{
     mvcc::{KvHash, MvccStore, hash_changes, hash_kv},
     refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
 
-impl ServerHandle {
-    /// Returns a hash, after everything that was acknowledged is applied.
-    ///
-    /// # Errors
-    /// `FailedPrecondition` if this member does not have these revisions any more.
-    pub(crate) async fn hash_here(&self, scope: HashScope) -> Result<HashReply, Status> {
-        self.linearizable().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let found = match scope {
-            HashScope::History(revision) => self.hash_history(revision).await.map(|kv| Some((kv.hash, kv.compact_revision)))?,
-            HashScope::Compaction(revision) => self.compact_hashes().get(revision).await,
-            HashScope::Changes { after, to } => {
-                self.read_aside(move |store| hash_changes(store, after, to)).await?.map(|hash| (hash, 0))
-            }
-        };
-        let (hash, compact_revision) = found.ok_or_else(|| Status::failed_precondition(Refusal::Compacted.to_string()))?;
-        Ok(HashReply { hash, compact_revision })
-    }
+/// Returns a hash, after everything that was acknowledged is applied.
+///
+/// # Errors
+/// `FailedPrecondition` if this member does not have these revisions any more.
+pub(crate) async fn hash_here(server: &ServerHandle, scope: HashScope) -> Result<HashReply, Status> {
+    server.linearizable().await.map_err(|error| Status::unavailable(error.to_string()))?;
+    let found = match scope {
+        HashScope::History(revision) => hash_history(server, revision).await.map(|kv| Some((kv.hash, kv.compact_revision)))?,
+        HashScope::Compaction(revision) => server.compact_hashes.get(revision).await,
+        HashScope::Changes { after, to } => {
+            read_blocking(server, move |store| hash_changes(store, after, to)).await?.map(|hash| (hash, 0))
+        }
+    };
+    let (hash, compact_revision) = found.ok_or_else(|| Status::failed_precondition(Refusal::Compacted.to_string()))?;
+    Ok(HashReply { hash, compact_revision })
+}
 
-    /// Hashes the history up to `revision`. 0 is the current one.
-    pub(super) async fn hash_history(&self, revision: i64) -> Result<KvHash, Status> {
-        let hashed = self.read_aside(move |store| hash_kv(store, revision)).await?;
-        hashed.map_err(|refusal| Status::failed_precondition(Refusal::from(refusal).to_string()))
-    }
+/// Hashes the history up to `revision`. 0 is the current one.
+pub(super) async fn hash_history(server: &ServerHandle, revision: i64) -> Result<KvHash, Status> {
+    let hashed = read_blocking(server, move |store| hash_kv(store, revision)).await?;
+    hashed.map_err(|refusal| Status::failed_precondition(Refusal::from(refusal).to_string()))
+}
 
-    /// Reads on a thread for blocking work. Damaged data stops this member.
-    async fn read_aside<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&MvccStore) -> Result<T, BackendError> + Send + 'static,
-    ) -> Result<T, Status> {
-        let store = self.store().clone();
-        let read =
-            tokio::task::spawn_blocking(move || read(&store)).await.map_err(|error| Status::internal(error.to_string()))?;
-        read.map_err(|error| {
-            if error.is_damage() {
-                self.report_fault(error.to_string());
-            }
-            Status::data_loss(error.to_string())
-        })
-    }
+/// Reads on a blocking thread. Damaged data stops this member.
+async fn read_blocking<T: Send + 'static>(
+    server: &ServerHandle,
+    read: impl FnOnce(&MvccStore) -> Result<T, BackendError> + Send + 'static,
+) -> Result<T, Status> {
+    let store = server.state.store.clone();
+    let read = tokio::task::spawn_blocking(move || read(&store)).await.map_err(|error| Status::internal(error.to_string()))?;
+    read.map_err(|error| {
+        if error.is_damage() {
+            (server.on_fault)(error.to_string());
+        }
+        Status::data_loss(error.to_string())
+    })
 }

@@ -9,8 +9,11 @@ use std::time::Duration;
 
 use tonic::Code;
 
-use super::ServerHandle;
-use crate::peer::{HashLink, HashScope};
+use super::hashes::hash_history;
+use crate::{
+    peer::{HashLink, HashScope},
+    server::handle::ServerHandle,
+};
 use quorate_state::mvcc::KvHash;
 
 /// How long other members have to connect. Unreachable members are skipped.
@@ -37,13 +40,13 @@ pub(crate) enum CorruptionError {
 /// # Errors
 /// [`CorruptionError`] at the first difference.
 pub(crate) async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Result<(), CorruptionError> {
-    let own_id = server.identity().member_id;
-    let others: Vec<u64> = server.state().members.read().iter().map(|member| member.id).filter(|id| *id != own_id).collect();
+    let own_id = server.identity.member_id;
+    let others: Vec<u64> = server.state.members.read().iter().map(|member| member.id).filter(|id| *id != own_id).collect();
     let mut own = own_hash(server).await?;
-    let deadline = server.clock().now() + CONNECT_WITHIN;
+    let deadline = server.clock.now() + CONNECT_WITHIN;
     for member in others {
-        while server.transport().active_since(member).is_none() && server.clock().now() < deadline {
-            server.clock().sleep(CONNECT_POLL).await;
+        while server.transport.active_since(member).is_none() && server.clock.now() < deadline {
+            server.clock.sleep(CONNECT_POLL).await;
         }
         let mut comparisons = 0;
         let reason = loop {
@@ -75,5 +78,5 @@ pub(crate) async fn check_corruption(server: &ServerHandle, link: &dyn HashLink)
 }
 
 async fn own_hash(server: &ServerHandle) -> Result<KvHash, CorruptionError> {
-    server.hash_history(0).await.map_err(|status| CorruptionError::Unreadable(status.message().to_owned()))
+    hash_history(server, 0).await.map_err(|status| CorruptionError::Unreadable(status.message().to_owned()))
 }

@@ -11,7 +11,7 @@
 
 pub(crate) mod compact_hashes;
 mod comparison;
-mod hashes;
+pub(crate) mod hashes;
 mod initial_check;
 mod scrub;
 
@@ -19,5 +19,3 @@ pub(crate) use comparison::Comparison;
 pub(crate) use comparison::{exclusion, has_quorum_without};
 pub(crate) use initial_check::check_corruption;
 pub(crate) use scrub::spawn_scrubber;
-
-use super::ServerHandle;

@@ -14,8 +14,8 @@ use std::{
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use tokio::runtime::Handle;
 
-use super::{ServerHandle, exclusion, has_quorum_without};
-use crate::background::spawn_background;
+use super::comparison::{exclusion, has_quorum_without};
+use crate::{background::spawn_background, server::handle::ServerHandle};
 use quorate_raft::{LogFault, LogStore};
 use quorate_state::alarm::AlarmKind;
 use quorate_storage::backend::{BackendError, DAMAGE_REMEDY, Table};
@@ -34,7 +34,7 @@ pub(crate) fn spawn_scrubber(server: ServerHandle, log: &Arc<dyn LogStore>, inte
         while scrubber.log.strong_count() > 0 {
             sleep(interval);
             if let Err(fault) = scrubber.pass() {
-                return scrubber.server.report_fault(fault);
+                return (scrubber.server.on_fault)(fault);
             }
         }
     })
@@ -55,41 +55,43 @@ impl Scrubber {
             tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it, but may not start again; save a snapshot");
         }
         match Table::ALL.into_iter().try_for_each(|table| self.check_table(table)).and_then(|()| self.check_pages()) {
-            Ok(()) => self.server.metrics().scrub_passes.inc(),
+            Ok(()) => self.server.metrics.scrub_passes.inc(),
             Err(error) if error.is_damage() => return Err(error.to_string()),
             Err(error) => tracing::warn!(%error, "the checksums of the state were not verified"),
         }
         Ok(())
     }
 
-    /// Raises this member's alarm if the others can continue without it. Returns whether it is raised.
+    /// Raises this member's alarm if the others can continue without it. Returns whether it is
+    /// raised.
     fn exclude_this_member(&self) -> bool {
-        let own = self.server.identity().member_id;
+        let own = self.server.identity.member_id;
         if has_quorum_without(&self.server, own) {
             self.runtime.block_on(self.server.set_alarm(AlarmKind::Damaged, AlarmAction::Activate, own));
         }
         exclusion(&self.server).is_some()
     }
 
-    /// Finds rows that damaged pages hide.
+    /// Checks the structure of the file's pages. A damaged page can hide rows from a scan.
     fn check_pages(&self) -> Result<(), BackendError> {
-        let (began, durable) = (self.server.clock().now(), Arc::clone(&self.server.store().backend().state().durable));
+        let (began, durable) = (self.server.clock.now(), Arc::clone(&self.server.state.store.backend().state().durable));
         durable.check_pages()?;
         drop(durable);
-        sleep(((self.server.clock().now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
+        sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
         Ok(())
     }
 
     fn paced<T>(&self, step: impl FnOnce() -> T) -> T {
-        let began = self.server.clock().now();
+        let began = self.server.clock.now();
         let result = step();
-        sleep(((self.server.clock().now() - began) * PAUSE_FACTOR).min(PAUSE_MAX));
+        sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_MAX));
         result
     }
 
     fn check_table(&self, table: Table) -> Result<(), BackendError> {
-        // Later rows belong to the next pass. This one might never end otherwise.
-        let last = self.server.store().backend().state().durable.read()?.last(table)?.map(|(key, _)| key.to_vec());
+        // Later rows belong to the next pass. Otherwise this pass might never end while rows are
+        // added.
+        let last = self.server.state.store.backend().state().durable.read()?.last(table)?.map(|(key, _)| key.to_vec());
         let (Some(last), mut after) = (last, Vec::new()) else { return Ok(()) };
         while after < last && self.paced(|| self.check_rows(table, &mut after))? {}
         Ok(())
@@ -97,7 +99,7 @@ impl Scrubber {
 
     /// Checks the next rows and their order. Returns whether there may be more.
     fn check_rows(&self, table: Table, after: &mut Vec<u8>) -> Result<bool, BackendError> {
-        let disk = self.server.store().backend().state().durable.read()?;
+        let disk = self.server.state.store.backend().state().durable.read()?;
         let (mut bytes, mut previous) = (0, None);
         for row in disk.scan(table, after)? {
             let (key, value) = row?;
@@ -115,12 +117,13 @@ impl Scrubber {
 
     /// Checks the applied entries. Later ones may be replaced while they are read.
     fn check_log(&self) -> Result<(), LogFault> {
-        let (mut next, end) = (0, self.server.progress().index() + 1);
+        let (mut next, end) = (0, self.server.progress.index() + 1);
         while next < end {
             match self.paced(|| self.check_entries(next, end)) {
                 Ok(following) => next = following,
                 Err((first, fault)) => {
-                    // The log may have been cut during the read. Damage shows again at the same entry.
+                    // The log may have been cut during the read. Damage shows again at the same
+                    // entry.
                     sleep(PAUSE_MAX);
                     let is_damage =
                         matches!(self.check_entries(next, end), Err((again, LogFault::Corrupt { .. })) if again == first);

@@ -4,12 +4,14 @@ use std::{collections::VecDeque, time::Duration};
 
 use quorate_proto::etcdserverpb::CompactionRequest;
 
-use crate::{clock::Ticker, config::AutoCompaction, server::ServerHandle};
+use crate::{clock::Ticker, config::AutoCompaction, server::handle::ServerHandle};
 use quorate_state::{apply::Command, refusal::Refusal};
 
-/// How often the number of revisions is checked. Source: etcd.
+/// How often the number of revisions is checked. Source: etcd 3.7,
+/// `server/etcdserver/api/v3compactor/revision.go`.
 const REVISION_INTERVAL: Duration = Duration::from_secs(300);
-/// Samples between two compactions. Source: etcd.
+/// Samples between two compactions. Source: etcd 3.7,
+/// `server/etcdserver/api/v3compactor/periodic.go`.
 const SAMPLES_PER_INTERVAL: u32 = 10;
 
 /// Compacts as configured. It never returns. Other members sample revisions too, but only the
@@ -35,7 +37,7 @@ async fn by_time(server: ServerHandle, period: Duration) {
     let mut samples_until_next = samples_kept;
     loop {
         ticks.tick().await;
-        seen.push_back(server.store().current_revision());
+        seen.push_back(server.state.store.current_revision());
         if seen.len() > samples_kept {
             seen.pop_front();
         }
@@ -56,7 +58,7 @@ async fn by_revision(server: ServerHandle, keep: i64) {
     let mut last = 0;
     loop {
         ticks.tick().await;
-        let target = server.store().current_revision() - keep;
+        let target = server.state.store.current_revision() - keep;
         if server.is_leader() && target > 0 && target != last && compact(&server, target).await {
             last = target;
         }
@@ -65,7 +67,7 @@ async fn by_revision(server: ServerHandle, keep: i64) {
 
 /// Returns a ticker whose first tick is after one period.
 async fn ticker(server: &ServerHandle, period: Duration) -> Ticker {
-    let mut ticks = server.clock().ticker(period);
+    let mut ticks = server.clock.ticker(period);
     ticks.tick().await;
     ticks
 }
@@ -99,7 +101,7 @@ mod tests {
     use super::*;
     use crate::{
         clock::{self, Clock},
-        server::{background_jobs::tests::isolated_server_with, consensus::mailbox::Inbox},
+        server::{consensus::mailbox::Inbox, testing::isolated_server_with},
     };
     use quorate_state::{
         apply::{Proposal, Reply},
@@ -120,20 +122,20 @@ mod tests {
         run();
         let (mut disk, mut done) = (WriterDisk::default(), Vec::new());
         for minute in 1..=minutes {
-            let mut txn = WriteTxn::begin(server.store(), &mut disk);
+            let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
             txn.put(&"k".into(), b"v", 0, None);
             txn.end();
             simulated.set(start + minute * MINUTE, 0);
             run();
             let mut inbox = Inbox::default();
-            server.node().mailbox.take_now(&mut inbox);
+            server.node.mailbox.take_now(&mut inbox);
             for data in inbox.proposals {
                 let Proposal { id, command: Command::Compact(request), .. } = Proposal::decode(data).unwrap() else {
                     panic!("it only compacts");
                 };
                 done.push((minute, request.revision));
-                let reply = Reply::Compacted { revision: server.store().current_revision() };
-                server.pending_requests().answer(std::iter::once((id, Ok(Ok(reply)))));
+                let reply = Reply::Compacted { revision: server.state.store.current_revision() };
+                server.pending_requests.answer(std::iter::once((id, Ok(Ok(reply)))));
                 run();
             }
         }

@@ -5,7 +5,7 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use crate::server::BackendFiles;
+use super::snapshots::BackendFiles;
 use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.

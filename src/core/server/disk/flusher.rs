@@ -9,13 +9,10 @@
 //! The raft log may be cut only below a completed flush. Between flushes, the thread packs records
 //! and runs defragmentations.
 //!
-//! **Open snapshots.** A commit copies the pages it changes. Old pages are reused only when no open
-//! snapshot needs them. While an old snapshot is open, for example during a transfer to another
-//! member, each commit makes the file larger and sweeping frees nothing. When the file has grown
-//! much in this way, the sweep pauses until the snapshot is closed, and flushes become less
-//! frequent.
-
-mod defragment;
+//! **Long read transactions.** A commit copies the pages it changes. Old pages are reused only when
+//! no read transaction needs them. While an old one is open, for example to send a snapshot, each
+//! commit makes the file larger and sweeping frees nothing. When the file has grown by an eighth in
+//! this way, the sweep pauses until the read transaction ends, and flushes become less frequent.
 
 use std::{
     sync::{
@@ -29,12 +26,16 @@ use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use self::defragment::Defragmenting;
-use super::sweep_progress::Slice;
+use super::{
+    defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
+    snapshots::BackendFiles,
+    sweep_progress::{Slice, SweepProgress},
+};
 use crate::{
     clock::Clock,
     server::{
-        ApplyProgress, BackendFiles, DEFRAGMENT_STEP_BYTES, Progress, SweepProgress, consensus::node_handle::NodeHandle,
+        apply::apply_progress::ApplyProgress,
+        consensus::{node_handle::NodeHandle, tasks::Progress},
         metrics::Metrics,
     },
 };
@@ -43,7 +44,7 @@ use quorate_state::{
     apply::{Applier, ClosedGeneration, read_applied},
     mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
 };
-use quorate_storage::backend::{Backend, Batch, Compressor, Result, Sizes};
+use quorate_storage::backend::{Backend, Batch, Compressor, Durable, Result, Sizes};
 
 /// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
 const CHANGES_PER_FLUSH: usize = 50_000;
@@ -51,10 +52,10 @@ const CHANGES_PER_FLUSH: usize = 50_000;
 const BYTES_PER_FLUSH: usize = 64 * 1024 * 1024;
 /// Longest time before a change is written to the tables on disk. The raft log already has it.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
-/// The interval while an old snapshot makes the file grow. Keys that change often are then written
-/// less often.
+/// The interval while a long read transaction makes the file grow. Keys that change often are then
+/// written less often.
 const FLUSH_INTERVAL_GROWING: Duration = Duration::from_secs(10);
-/// The sweep pauses when the file has grown by this part (1/8) under an open snapshot.
+/// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
 /// Records in one sweep plan. More records save writes but take about 100 bytes of memory each.
 const RECORDS_PER_PLAN: usize = 500_000;
@@ -64,8 +65,8 @@ const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
 const PACK_STEP_PART: u64 = 64;
 /// Free disk space below which nothing is packed.
 const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
-/// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file small.
-/// They grow with the writes, so that the sweep keeps up.
+/// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file
+/// small. They grow with the writes, so that the sweep keeps up.
 const SWEEP_ROWS_MIN: usize = 500;
 const SWEEP_ROWS_MAX: usize = 5_000;
 const SWEEP_ROWS_PER_CHANGE: usize = 8;
@@ -118,7 +119,8 @@ impl FlushSignal {
 
     /// Requests a flush, whatever the size of the generation.
     pub fn now(&self) {
-        // Full: a flush is requested already. Closed: the member is stopping.
+        // If the queue is full, a flush is already requested. If it is closed, the member is
+        // stopping.
         match self.wake.try_send(Wake::Flush) {
             Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
         }
@@ -147,7 +149,7 @@ impl FlushSignal {
     /// Defragments the disk file. Reads and writes continue.
     ///
     /// # Errors
-    /// A text: the copy could not be written, or too many requests are queued.
+    /// If the copy could not be written, or too many requests are queued.
     pub async fn defragment(&self) -> std::result::Result<(), String> {
         let (done, answer) = oneshot::channel();
         self.wake.try_send(Wake::Defragment(done)).map_err(|_| "quorate: the flusher is busy; try again".to_owned())?;
@@ -155,7 +157,7 @@ impl FlushSignal {
     }
 
     /// Whether a generation of this size must be closed.
-    pub(crate) fn wants(&self, bytes: usize, changes: usize) -> bool {
+    pub(crate) fn wants(bytes: usize, changes: usize) -> bool {
         bytes >= BYTES_PER_FLUSH || changes >= CHANGES_PER_FLUSH
     }
 
@@ -253,7 +255,7 @@ impl Flusher {
             };
             // A timeout is the normal case: the interval has passed.
             let first = self.woken.recv_timeout(wait).ok();
-            // The next flush serves all queued requests for one.
+            // One flush serves all queued requests for a flush.
             for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
                 if let Wake::Defragment(done) = wake {
                     self.begin_defragmenting(done);
@@ -306,7 +308,8 @@ impl Flusher {
         let durable = &self.backend.state().durable;
         let sizes = durable.sizes()?;
         self.signal.set_disk_sizes(sizes);
-        // Deletes add rows to the index, copy its pages, and add records.
+        // Twice the size of the index stays reserved, so that keys can still be deleted on a full
+        // disk. A delete adds a record and an index row, and copies pages of the index.
         let for_deletes = 2 * durable.index_bytes()?;
         let reusable = if durable.grown_under_reader() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
         self.signal.shared.usable.store(
@@ -373,7 +376,8 @@ impl Flusher {
     /// When the disk cannot be read.
     pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
         let Flushing { flush, applied, main_revision, slice, versions: _, started } = flushing;
-        // Before the generation is dropped, so that the quota never misses it.
+        // The disk is measured before the generation is dropped, so that the space quota always
+        // counts its changes in one of the two.
         self.measure_disk()?;
         let swept = flush.finish(&self.backend);
         self.signal.shared.flushed.advance(applied.index, applied.term);
@@ -398,12 +402,12 @@ impl Flusher {
         Ok(self.slice(on_disk).is_some())
     }
 
-    /// The next slice to sweep. `None` while an open snapshot makes the file grow.
+    /// The next slice to sweep. `None` while a long read transaction makes the file grow.
     fn slice(&self, on_disk: &OnDisk) -> Option<Slice> {
         self.sweep.slice(on_disk.main_revision).filter(|_| !self.is_growing())
     }
 
-    /// Whether the file has grown so much under open snapshots that less must be written.
+    /// Whether the file has grown so much during read transactions that less must be written.
     fn is_growing(&self) -> bool {
         self.backend.state().durable.grown_under_reader() > self.signal.disk_sizes().allocated / GROWTH_PART
     }
@@ -412,8 +416,8 @@ impl Flusher {
     /// with it.
     fn close(&self, on_disk: &OnDisk) -> Option<(ClosedGeneration, Option<Slice>)> {
         let mut applier = self.applier.lock();
-        // Under the lock, so that the slice belongs to the same state, and its compaction is in this
-        // generation or an earlier one.
+        // The slice is taken under the lock, so that it belongs to the same state, and its
+        // compaction is in this generation or an earlier one.
         let slice = self.slice(on_disk);
         if applier.applied().index == on_disk.applied_index && slice.is_none() {
             return None;
@@ -425,3 +429,81 @@ impl Flusher {
 
 #[cfg(test)]
 mod tests;
+
+/// The flusher's state of defragmentations.
+#[derive(Default)]
+pub struct Defragmenting {
+    running: Option<(Defragmentation, Instant)>,
+    /// Requests for the running defragmentation.
+    waiting: Vec<DefragmentReply>,
+    /// Replaced files. Closing a large one takes long, so their last reader must not do it.
+    replaced: Vec<Arc<dyn Durable>>,
+}
+
+impl Defragmenting {
+    fn reply(&mut self, result: std::result::Result<(), DefragmentError>) {
+        let result = result.map_err(|error| format!("quorate: {error}"));
+        // A client may be gone.
+        self.waiting.drain(..).for_each(|reply| drop(reply.send(result.clone())));
+    }
+}
+
+impl Flusher {
+    /// Begins a defragmentation, unless one is running. `reply` gets its result.
+    pub fn begin_defragmenting(&self, reply: DefragmentReply) {
+        let mut state = self.defragmenting.lock();
+        state.waiting.retain(|reply| !reply.is_closed());
+        state.waiting.push(reply);
+        if state.running.is_none() {
+            match Defragmentation::begin(Arc::clone(&self.backend.state().durable), Arc::clone(&self.files)) {
+                Ok(begun) => state.running = Some((begun, self.clock.now())),
+                Err(error) => state.reply(Err(error)),
+            }
+        }
+    }
+
+    /// Copies about this many bytes if a defragmentation is running. Returns whether there is more
+    /// to copy. No flush may be in progress.
+    ///
+    /// # Errors
+    /// If the state is damaged, or it is unknown which file a restart uses. The member must stop.
+    pub fn defragment_step(&self, bytes: usize) -> Result<bool> {
+        let mut state = self.defragmenting.lock();
+        state.replaced.retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
+        let Some((mut running, started)) = state.running.take() else { return Ok(false) };
+        let stepped = if self.is_current(&running) { running.step(bytes) } else { Ok(true) };
+        match stepped {
+            Ok(false) => state.running = Some((running, started)),
+            Ok(true) => {
+                state.replaced.push(Arc::clone(running.source()));
+                self.use_copy(running, started)?;
+                state.reply(Ok(()));
+            }
+            Err(DefragmentError::Backend(error)) if error.is_damage() => return Err(error),
+            Err(error) => state.reply(Err(error)),
+        }
+        self.metrics.defrag_inflight.set(state.running.is_some().into());
+        Ok(state.running.is_some())
+    }
+
+    fn is_current(&self, running: &Defragmentation) -> bool {
+        Arc::ptr_eq(&self.backend.state().durable, running.source())
+    }
+
+    fn use_copy(&self, complete: Defragmentation, started: Instant) -> Result<()> {
+        // The applier is locked, so that no received snapshot replaces the state that was copied.
+        let mut applier = self.applier.lock();
+        if !self.is_current(&complete) {
+            tracing::info!("a received snapshot replaced the state that was being defragmented");
+            return Ok(());
+        }
+        applier.exchange_disk(complete.install()?);
+        drop(applier);
+        let bytes_before = self.signal.disk_sizes().allocated;
+        self.measure_disk()?;
+        let (took, bytes_after) = (self.clock.now() - started, self.signal.disk_sizes().allocated);
+        self.metrics.backend_defrag_duration.observe(took.as_secs_f64());
+        tracing::info!(?took, bytes_before, bytes_after, "finished defragmenting directory");
+        Ok(())
+    }
+}

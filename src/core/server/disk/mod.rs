@@ -3,7 +3,7 @@
 //! - [`flusher`] is the thread that writes applied changes to the file. It also deletes compacted
 //!   history ([`sweep_progress`]) and runs a [`defragmentation`].
 //! - [`auto_compaction`] proposes compactions on a schedule.
-//! - [`space`] decides whether new data fits the space quota and the disk.
+//! - [`space`] warns when the space quota or the disk is nearly full, and ends the NOSPACE alarm.
 //! - [`snapshots`] reads the state for another member, and installs a received snapshot.
 
 pub(crate) mod auto_compaction;

@@ -1,7 +1,8 @@
 //! Snapshots between members: reading the local state to send it, and installing a received one.
 //!
-//! Sending ([`BackendSnapshotSource`]): a read transaction on the disk stays open until the transfer ends.
-//! Meanwhile the file grows with each write, so a slow transfer is stopped at the quota.
+//! Sending ([`BackendSnapshotSource`]): a read transaction on the disk stays open until the
+//! transfer ends. Meanwhile the file grows with each write, so a slow transfer is stopped at the
+//! space quota.
 //!
 //! Receiving ([`ReceivedSnapshots`]): rows are written to a new file. When it is complete, raft
 //! decides whether the file replaces the backend or is deleted.
@@ -28,13 +29,13 @@ use quorate_storage::{
     disk_space::DiskSpace,
 };
 
-/// Bytes of received rows per commit. LMDB copies them, so memory holds twice as much. Small,
-/// because members on the same disk wait with their syncs for each commit.
+/// Bytes of received rows per commit. LMDB copies them, so memory holds twice as much. Commits are
+/// small, because each delays the syncs of other members on the same disk.
 const BYTES_PER_COMMIT: usize = 4 * 1024 * 1024;
 
-/// Above the quota, the file may grow by this part of it (1/32) during one transfer.
+/// Above the space quota, the file may grow by this part of it (1/32) during one transfer.
 const GROWTH_PART: u64 = 32;
-/// It may reach this multiple of the quota because of transfers.
+/// The file may reach this multiple of the space quota because of transfers.
 const ABOVE_QUOTA_MAX: u64 = 4;
 
 /// Reads the state on disk to send it as a snapshot.
@@ -68,8 +69,8 @@ struct SpaceQuota {
 impl SpaceQuota {
     /// Returns an error when the transfer must end because the file has become too large.
     ///
-    /// The file grows only when it has no unused pages left. So a transfer always succeeds if less is
-    /// written meanwhile.
+    /// The file grows only when it has no unused pages left. So a transfer always succeeds if less
+    /// is written meanwhile.
     fn check(&self) -> Result<(), String> {
         let Ok(quota) = u64::try_from(self.bytes) else { return Ok(()) };
         let allocated = self.durable.sizes().map_err(|error| error.to_string())?.allocated;
@@ -174,7 +175,8 @@ pub trait BackendFiles: Send + Sync + 'static {
     /// Puts a file in use. After a restart it replaces the previous one.
     ///
     /// # Errors
-    /// A text. It is then unknown which of the two files a restart uses; both exist.
+    /// If the directory cannot be changed. It is then unknown which of the two files a restart
+    /// uses; both exist.
     fn install(&self, path: &Path) -> Result<(), String>;
     /// The space of their disk, if it is known.
     fn disk_space(&self) -> Option<DiskSpace> {
@@ -202,7 +204,8 @@ impl BackendFiles for DataDir {
     }
 
     fn seal(&self, path: &Path, filled: Arc<dyn Durable>) -> Result<Arc<dyn Durable>, BackendError> {
-        // Before it is closed: the system may forget the write errors of a closed file.
+        // The file is synced before it is closed, because the system may forget the write errors of
+        // a closed file.
         let synced = File::open(path).and_then(|file| file.sync_all());
         synced.map_err(|source| BackendError::Io { path: path.display().to_string(), source })?;
         drop(filled);
@@ -285,7 +288,7 @@ impl ReceivedSnapshots {
     /// Puts the received snapshot of `index` in the place of the present state.
     ///
     /// # Errors
-    /// A text: there is no such snapshot, or the directory cannot be changed.
+    /// If there is no such snapshot, or the directory cannot be changed.
     pub fn install(&self, index: u64) -> Result<Arc<dyn Durable>, String> {
         let mut slot = self.slot.lock();
         let Slot::Ready(ready) = std::mem::replace(&mut *slot, Slot::Empty) else {
@@ -456,7 +459,8 @@ mod tests {
         assert_eq!(bounded.may_stay_open(), Ok(()), "no snapshot is open");
     }
 
-    /// Regression: no snapshot was sent while the state file was almost as large as its quota.
+    /// Regression: no snapshot was sent while the state file was almost as large as the space
+    /// quota.
     #[test]
     fn full_store_sends_snapshots_if_little_is_written_meanwhile() {
         let dir = tempfile::tempdir().unwrap();

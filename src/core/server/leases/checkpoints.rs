@@ -7,20 +7,21 @@ use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 
-use super::super::ServerHandle;
+use crate::server::handle::ServerHandle;
 use quorate_state::apply::Command;
 
-/// How often remaining times are replicated. Leases with less time left are skipped. Source: etcd.
+/// How often remaining times are replicated. Leases with less time left are skipped. Source: etcd
+/// 3.7, `server/lease/lessor.go`.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(300);
-/// Leases in one checkpoint entry. Source: etcd.
+/// Leases in one checkpoint entry. Source: etcd 3.7, `server/lease/lessor.go`.
 const CHECKPOINTS_PER_ENTRY: usize = 1000;
 
 /// Writes checkpoints while this member leads.
 pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
-    if !server.limits().lease_checkpoints {
+    if !server.limits.lease_checkpoints {
         return;
     }
-    let mut ticks = server.clock().ticker(CHECKPOINT_INTERVAL);
+    let mut ticks = server.clock.ticker(CHECKPOINT_INTERVAL);
     ticks.tick().await;
     loop {
         ticks.tick().await;
@@ -31,15 +32,15 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
     let mut last = None;
-    while server.leases().is_leading() {
-        let ids: Vec<i64> = server.state().lessor.read().after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect();
+    while server.leases.is_leading() {
+        let ids: Vec<i64> = server.state.lessor.read().after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect();
         if ids.is_empty() {
             return;
         }
         last = ids.last().copied();
-        let now = server.clock().now();
+        let now = server.clock.now();
         let checkpoint = |id| {
-            let left = server.leases().time_left(id, now).filter(|left| *left > CHECKPOINT_INTERVAL)?;
+            let left = server.leases.time_left(id, now).filter(|left| *left > CHECKPOINT_INTERVAL)?;
             Some(LeaseCheckpoint { id, remaining_ttl: left.as_secs_f64().ceil() as i64 })
         };
         let checkpoints: Vec<_> = ids.into_iter().filter_map(checkpoint).collect();
@@ -55,14 +56,14 @@ async fn write_checkpoints(server: &ServerHandle) {
 
 /// Clears checkpoints that were written after their lease had been renewed.
 pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
-    let ids = server.leases().take_outdated(CHECKPOINTS_PER_ENTRY);
+    let ids = server.leases.take_outdated(CHECKPOINTS_PER_ENTRY);
     if ids.is_empty() {
         return;
     }
     let checkpoints = ids.iter().map(|id| LeaseCheckpoint { id: *id, remaining_ttl: 0 }).collect();
     if let Err(error) = server.propose(Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })).await {
         tracing::warn!(%error, "outdated remaining times of leases not cleared; trying again");
-        server.leases().return_outdated(&ids);
+        server.leases.return_outdated(&ids);
     }
 }
 
@@ -73,7 +74,7 @@ mod tests {
     use super::*;
     use crate::{
         clock::Clock,
-        server::{background_jobs::tests::isolated_server, consensus::mailbox::Inbox},
+        server::{consensus::mailbox::Inbox, testing::isolated_server},
     };
     use quorate_state::apply::Proposal;
     use quorate_storage::backend::Generation;
@@ -82,14 +83,14 @@ mod tests {
     fn only_long_leases_get_a_checkpoint() {
         let server = isolated_server();
         for (id, ttl_secs) in [(-5, 600), (1, 60), (2, 900)] {
-            assert!(server.state().lessor.write().grant(id, ttl_secs, &Generation::default()));
+            assert!(server.state.lessor.write().grant(id, ttl_secs, &Generation::default()));
         }
         assert!(write_checkpoints(&server).now_or_never().is_some(), "a follower proposes nothing");
-        server.leases().leadership(1, true);
-        server.leases().applied(1, &[], Clock::System.now());
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], Clock::System.now());
         assert!(write_checkpoints(&server).now_or_never().is_none(), "the leader waits for its proposal");
         let mut inbox = Inbox::default();
-        server.node().mailbox.take_now(&mut inbox);
+        server.node.mailbox.take_now(&mut inbox);
         assert_eq!(inbox.proposals.len(), 1);
         let Command::LeaseCheckpoint(written) = Proposal::decode(inbox.proposals.remove(0)).unwrap().command else {
             panic!("not a checkpoint")

@@ -14,31 +14,23 @@
 //!
 //! A new leader sets the deadlines once it has applied the first entry of its own term. Each lease
 //! gets its remaining time plus an election timeout.
+//!
+//! [`LeaseClock`]: super::clock::LeaseClock
+//! [`LeaseClock::applied`]: super::clock::LeaseClock::applied
 
-use std::{
-    collections::BTreeSet,
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{pin::Pin, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use parking_lot::{Mutex, MutexGuard, RwLock};
-use tokio::sync::Notify;
 
-use super::{super::ServerHandle, deadlines::Deadlines};
-use crate::clock::Clock;
-use quorate_state::{
-    apply::{Command, Effect, LeaseExpiry},
-    lease::Lessor,
-};
+use crate::server::handle::ServerHandle;
+use quorate_state::apply::{Command, LeaseExpiry};
 
 /// How often leases are checked. etcd checks every 500 ms; a shorter interval expires them closer
 /// to their TTL.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Leases expired in one check. Source: etcd.
+/// Leases expired in one check. Source: etcd 3.7, `server/lease/lessor.go`.
 const EXPIRED_PER_CHECK: usize = 500;
-/// Proposals in flight at a time. Source: etcd.
+/// Proposals in flight at a time. Source: etcd 3.7, `server/etcdserver/server.go`.
 const PROPOSALS_IN_FLIGHT: usize = 16;
 
 /// Proposals in flight.
@@ -46,7 +38,7 @@ type InFlight = FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>;
 
 /// Expires leases while this member leads. It never returns.
 pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
-    let mut ticks = server.clock().ticker(CHECK_INTERVAL);
+    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     let mut in_flight = InFlight::new();
     loop {
         tokio::select! {
@@ -59,16 +51,16 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
 }
 
 async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
-    let Some(term) = server.leases().leading_term() else { return };
-    let expired = server.leases().due(EXPIRED_PER_CHECK, server.limits().request_timeout, server.clock().now());
+    let Some(term) = server.leases.leading_term() else { return };
+    let expired = server.leases.due(EXPIRED_PER_CHECK, server.limits.request_timeout, server.clock.now());
     if expired.is_empty() {
         return;
     }
     // This member may have been deposed during a pause, so it confirms its leadership first.
-    match server.confirm_leadership().await {
-        Ok(true) => {}
-        // The next leader restarts the deadlines.
-        Ok(false) => return,
+    match server.linearizable().await {
+        Ok(()) if server.is_leader() => {}
+        // Another member leads now, and has restarted the deadlines.
+        Ok(()) => return,
         Err(error) => {
             tracing::warn!(%error, leases = expired.len(), "leases have expired, but leadership is not confirmed");
             return;
@@ -82,7 +74,7 @@ async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
         in_flight.push(Box::pin(async move {
             match server.propose(Command::LeaseExpire(LeaseExpiry { id, term })).await {
                 Ok(Ok(_)) => {
-                    server.metrics().lease_expired.inc();
+                    server.metrics.lease_expired.inc();
                     tracing::debug!(lease_id = %format!("{id:016x}"), "revoked expired lease");
                 }
                 // A client revoked it meanwhile, or this member no longer leads.
@@ -90,319 +82,5 @@ async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
                 Err(error) => tracing::warn!(lease_id = %format!("{id:016x}"), %error, "failed to revoke lease; trying again"),
             }
         }));
-    }
-}
-
-/// The result of a renewal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Renewal {
-    /// The lease has its full TTL again. With `was_checkpointed`, the replicated remaining time
-    /// must be cleared.
-    Renewed { ttl_secs: i64, was_checkpointed: bool },
-    /// There is no such lease.
-    Gone,
-    /// It has expired but is not revoked yet. The caller waits for the revocation.
-    Expired,
-    /// This member does not lead, or has not set the deadlines yet.
-    NotLeader,
-}
-
-/// The deadlines while this member leads.
-pub struct LeaseClock {
-    lessor: Arc<RwLock<Lessor>>,
-    inner: Mutex<Inner>,
-    origin: Instant,
-    election_timeout: Duration,
-    revoked: Notify,
-}
-
-#[derive(Default)]
-struct Inner {
-    deadlines: Deadlines,
-    /// The term in which this member leads, and whether its deadlines are set.
-    leading: Option<(u64, bool)>,
-    /// Leases renewed while a checkpoint of their remaining time was in progress. That checkpoint
-    /// is too low.
-    outdated: BTreeSet<i64>,
-}
-
-impl Inner {
-    fn clear(&mut self) {
-        self.deadlines.clear();
-        self.outdated.clear();
-    }
-}
-
-impl LeaseClock {
-    pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
-        Self { lessor, inner: Mutex::default(), origin: now, election_timeout, revoked: Notify::new() }
-    }
-
-    fn since_origin(&self, now: Instant) -> Duration {
-        now.saturating_duration_since(self.origin)
-    }
-
-    /// Records a change of leadership.
-    pub(crate) fn leadership(&self, term: u64, is_self: bool) {
-        let mut inner = self.inner.lock();
-        if is_self && inner.leading.is_some_and(|(leading, _)| leading == term) {
-            return;
-        }
-        inner.clear();
-        inner.leading = is_self.then_some((term, false));
-    }
-
-    /// Removes the deadlines because a received snapshot replaced all leases. This never happens on
-    /// a leader.
-    pub(crate) fn reload(&self) {
-        self.inner.lock().clear();
-    }
-
-    /// Applies the effects of entries up to one of `term`.
-    pub fn applied(&self, term: u64, effects: &[Effect], now: Instant) {
-        let at = self.since_origin(now);
-        let mut inner = self.inner.lock();
-        match inner.leading {
-            Some((leading, false)) if leading <= term => {
-                let lessor = self.lessor.read();
-                let start = at + self.election_timeout;
-                inner.deadlines.replace_all(lessor.iter().map(|(id, lease)| (id, start + seconds(lease.seconds_left()))));
-                inner.leading = Some((leading, true));
-            }
-            Some((_, true)) => apply_effects(&mut inner, effects, at),
-            _ => {}
-        }
-        drop(inner);
-        if effects.iter().any(|effect| matches!(effect, Effect::LeaseRevoked { .. })) {
-            self.revoked.notify_waiters();
-        }
-    }
-
-    /// Renews a lease.
-    pub fn renew(&self, id: i64, now: Instant) -> Renewal {
-        let Some(mut inner) = self.leading() else { return Renewal::NotLeader };
-        let lessor = self.lessor.read();
-        let Some(lease) = lessor.get(id) else { return Renewal::Gone };
-        let at = self.since_origin(now);
-        if inner.deadlines.get(id).is_some_and(|deadline| deadline <= at) {
-            return Renewal::Expired;
-        }
-        inner.deadlines.set(id, at + seconds(lease.granted_secs));
-        Renewal::Renewed { ttl_secs: lease.granted_secs, was_checkpointed: lease.remaining_secs > 0 }
-    }
-
-    /// Waits until a lease is revoked, for at most 100 ms.
-    pub(crate) async fn wait_for_revocation(&self, clock: &Clock) {
-        // The time limit covers a revocation between the caller's check and this wait.
-        let _ = clock.timeout(Duration::from_millis(100), self.revoked.notified()).await;
-    }
-
-    /// Time until the lease expires, zero if it has. `None` if this member does not know it.
-    pub fn time_left(&self, id: i64, now: Instant) -> Option<Duration> {
-        let deadline = self.leading()?.deadlines.get(id)?;
-        Some(deadline.saturating_sub(self.since_origin(now)))
-    }
-
-    /// The term in which this member leads and holds the deadlines.
-    pub fn leading_term(&self) -> Option<u64> {
-        self.leading()?.leading.map(|(term, _)| term)
-    }
-
-    /// Whether this member leads and holds the deadlines.
-    pub fn is_leading(&self) -> bool {
-        self.leading().is_some()
-    }
-
-    /// The deadlines, if this member leads and has set them.
-    fn leading(&self) -> Option<MutexGuard<'_, Inner>> {
-        let inner = self.inner.lock();
-        matches!(inner.leading, Some((_, true))).then_some(inner)
-    }
-
-    /// Returns expired leases. Each is returned again after `retry` unless it was revoked by then.
-    pub fn due(&self, limit: usize, retry: Duration, now: Instant) -> Vec<i64> {
-        let at = self.since_origin(now);
-        self.leading().map_or_else(Vec::new, |mut inner| inner.deadlines.due(at, at + retry, limit))
-    }
-
-    /// Takes up to `limit` leases whose checkpoint must be cleared.
-    pub(crate) fn take_outdated(&self, limit: usize) -> Vec<i64> {
-        let mut inner = self.inner.lock();
-        let ids: Vec<_> = inner.outdated.iter().take(limit).copied().collect();
-        ids.iter().for_each(|id| _ = inner.outdated.remove(id));
-        ids
-    }
-
-    /// Puts leases back that [`Self::take_outdated`] returned, because their checkpoint could not
-    /// be cleared.
-    pub(crate) fn return_outdated(&self, ids: &[i64]) {
-        if let Some(mut inner) = self.leading() {
-            inner.outdated.extend(ids);
-        }
-    }
-}
-
-fn apply_effects(inner: &mut Inner, effects: &[Effect], at: Duration) {
-    for effect in effects {
-        match effect {
-            Effect::LeaseGranted { id, ttl_secs } => inner.deadlines.set(*id, at + seconds(*ttl_secs)),
-            Effect::LeaseRevoked { id } => {
-                inner.deadlines.remove(*id);
-                inner.outdated.remove(id);
-            }
-            // Time only passes between the checkpoint and its application. More time left means
-            // that the lease was renewed in between.
-            Effect::LeaseCheckpointed { id, remaining_secs: left @ 1.. }
-                if inner.deadlines.get(*id).is_some_and(|deadline| deadline > at + seconds(*left)) =>
-            {
-                inner.outdated.insert(*id);
-            }
-            _ => {}
-        }
-    }
-}
-
-fn seconds(secs: i64) -> Duration {
-    Duration::from_secs(secs.max(0).cast_unsigned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use quorate_storage::backend::Generation;
-
-    const ELECTION: Duration = Duration::from_secs(1);
-
-    struct World {
-        clock: LeaseClock,
-        lessor: Arc<RwLock<Lessor>>,
-        out: Generation,
-        start: Instant,
-    }
-
-    impl World {
-        fn new() -> Self {
-            let lessor = Arc::<RwLock<Lessor>>::default();
-            let start = Instant::now();
-            Self { clock: LeaseClock::new(Arc::clone(&lessor), ELECTION, start), lessor, out: Generation::default(), start }
-        }
-
-        fn leading() -> Self {
-            let world = Self::new();
-            world.clock.leadership(3, true);
-            world.clock.applied(3, &[], world.at(0.0));
-            world
-        }
-
-        fn at(&self, secs: f64) -> Instant {
-            self.start + Duration::from_secs_f64(secs)
-        }
-
-        fn grant(&self, id: i64, ttl_secs: i64, secs: f64) {
-            assert!(self.lessor.write().grant(id, ttl_secs, &self.out));
-            self.clock.applied(3, &[Effect::LeaseGranted { id, ttl_secs }], self.at(secs));
-        }
-
-        fn revoke(&self, id: i64, secs: f64) {
-            self.lessor.write().remove(id, &self.out);
-            self.clock.applied(3, &[Effect::LeaseRevoked { id }], self.at(secs));
-        }
-
-        fn checkpoint(&self, id: i64, remaining_secs: i64, secs: f64) {
-            self.lessor.write().checkpoint(id, remaining_secs, &self.out);
-            self.clock.applied(3, &[Effect::LeaseCheckpointed { id, remaining_secs }], self.at(secs));
-        }
-
-        fn due(&self, secs: f64) -> Vec<i64> {
-            self.clock.due(500, Duration::from_secs(7), self.at(secs))
-        }
-
-        fn renew(&self, id: i64, secs: f64) -> Renewal {
-            self.clock.renew(id, self.at(secs))
-        }
-    }
-
-    fn renewed(ttl_secs: i64) -> Renewal {
-        Renewal::Renewed { ttl_secs, was_checkpointed: false }
-    }
-
-    #[test]
-    fn lease_expires_at_its_deadline_and_not_before() {
-        let world = World::leading();
-        world.grant(1, 10, 5.0);
-        assert!(world.due(14.999).is_empty());
-        assert_eq!(world.due(15.0), [1]);
-        assert_eq!(world.renew(1, 15.0), Renewal::Expired);
-        world.revoke(1, 15.1);
-        assert_eq!(world.renew(1, 15.2), Renewal::Gone);
-        assert!(world.due(100.0).is_empty());
-    }
-
-    #[test]
-    fn renewal_restores_the_full_ttl() {
-        let world = World::leading();
-        world.grant(1, 10, 0.0);
-        assert_eq!(world.renew(1, 9.9), renewed(10));
-        assert!(world.due(19.8).is_empty());
-        assert_eq!(world.clock.time_left(1, world.at(12.9)), Some(Duration::from_secs(7)));
-        assert_eq!(world.due(19.9), [1]);
-    }
-
-    #[test]
-    fn new_leader_extends_leases_by_an_election_timeout() {
-        let world = World::new();
-        world.grant(1, 10, 0.0);
-        world.grant(2, 600, 0.0);
-        world.checkpoint(2, 30, 0.0);
-        world.clock.leadership(4, true);
-        assert_eq!(world.renew(1, 50.0), Renewal::NotLeader);
-        world.clock.applied(3, &[], world.at(50.0));
-        assert!(!world.clock.is_leading() && world.due(1e6).is_empty(), "entries of its predecessor are not its own");
-        world.clock.applied(4, &[], world.at(60.0));
-        assert!(world.due(70.9).is_empty());
-        assert_eq!(world.due(71.0), [1]);
-        assert!(world.due(77.9).is_empty());
-        assert_eq!(world.due(91.0), [1, 2]);
-    }
-
-    #[test]
-    fn follower_neither_expires_nor_renews_leases() {
-        let world = World::leading();
-        world.grant(1, 10, 0.0);
-        world.clock.leadership(4, false);
-        assert!(world.due(1e6).is_empty());
-        assert_eq!((world.renew(1, 1.0), world.clock.time_left(1, world.at(1.0))), (Renewal::NotLeader, None));
-    }
-
-    #[test]
-    fn repeated_leadership_in_the_same_term_keeps_deadlines() {
-        let world = World::leading();
-        world.grant(1, 10, 0.0);
-        world.clock.leadership(3, true);
-        assert_eq!(world.due(10.0), [1]);
-    }
-
-    #[test]
-    fn renewal_after_a_checkpoint_reports_the_checkpoint() {
-        let world = World::leading();
-        world.grant(1, 600, 0.0);
-        world.checkpoint(1, 500, 101.0);
-        assert_eq!(world.renew(1, 102.0), Renewal::Renewed { ttl_secs: 600, was_checkpointed: true });
-        assert_eq!(world.clock.time_left(1, world.at(102.0)), Some(Duration::from_secs(600)), "not the 500 of the checkpoint");
-        assert!(world.clock.take_outdated(10).is_empty());
-    }
-
-    /// Regression: the renewal was answered before the checkpoint was applied, so the checkpoint
-    /// was never cleared. The next leader would have let the lease expire early.
-    #[test]
-    fn checkpoint_overtaken_by_a_renewal_is_outdated() {
-        let world = World::leading();
-        world.grant(1, 600, 0.0);
-        assert_eq!(world.renew(1, 200.1), renewed(600));
-        world.checkpoint(1, 400, 200.2);
-        assert_eq!(world.clock.take_outdated(10), [1]);
-        assert!(world.clock.take_outdated(10).is_empty());
-        world.clock.return_outdated(&[1]);
-        assert_eq!(world.clock.take_outdated(10), [1]);
     }
 }

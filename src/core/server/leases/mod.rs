@@ -3,9 +3,10 @@
 //! - [`expiry`]: what happens when a lease expires.
 //! - [`renewals`]: renewals and remaining times, which only the leader can answer.
 //! - [`checkpoints`]: replicates the remaining time of long leases for the next leader.
-//! - `deadlines`: the queue of deadlines.
+//! - [`clock`]: the leader's deadline for each lease, kept in the queue of [`deadlines`].
 
 pub(crate) mod checkpoints;
+pub(crate) mod clock;
 mod deadlines;
 pub(crate) mod expiry;
-mod renewals;
+pub(crate) mod renewals;

@@ -6,110 +6,113 @@ use quorate_proto::{
 };
 use tokio::task::spawn_blocking;
 
-use super::{
-    super::{ServerHandle, Unavailable},
-    expiry::Renewal,
-};
+use super::clock::Renewal;
+use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 use quorate_state::apply::Command;
 
-impl ServerHandle {
-    /// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
-    /// in seconds, 0 for an unknown lease.
-    ///
-    /// A paused leader may have been deposed, so it first confirms its leadership, once for all
-    /// leases. It may also be behind another member that has already acknowledged a grant. So it
-    /// catches up before it reports a lease as unknown.
-    ///
-    /// # Errors
-    /// When leadership cannot be confirmed.
-    pub(crate) async fn renew_leases_here(&self, ids: &[i64]) -> Result<Option<Vec<i64>>, Unavailable> {
-        if !self.leases().is_leading() {
-            return Ok(None);
-        }
-        if !self.confirm_leadership().await? {
-            return Ok(None);
-        }
-        if self.state().migration.read().is_receiving() {
-            // Leases arrive at the end of a live migration. Their clients must not take them for expired.
-            return Err(Unavailable::Timeout);
-        }
-        let clock = self.clock();
-        let deadline = clock.now() + self.limits().request_timeout;
-        let mut ttls = vec![0; ids.len()];
-        let mut checkpoints = Vec::new();
-        let mut caught_up = false;
-        // Positions in `ids` without an answer.
-        let mut left: Vec<usize> = (0..ids.len()).collect();
-        while !left.is_empty() {
-            let now = clock.now();
-            let (mut unknown, mut expired) = (Vec::new(), Vec::new());
-            for at in left {
-                match self.leases().renew(ids[at], now) {
-                    Renewal::NotLeader => return Ok(None),
-                    Renewal::Gone if caught_up => {}
-                    Renewal::Gone => unknown.push(at),
-                    Renewal::Expired => expired.push(at),
-                    Renewal::Renewed { ttl_secs, was_checkpointed } => {
-                        self.metrics().lease_renewed.inc();
-                        ttls[at] = ttl_secs;
-                        checkpoints.extend(was_checkpointed.then_some(LeaseCheckpoint { id: ids[at], remaining_ttl: 0 }));
-                    }
+/// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
+/// in seconds, 0 for an unknown lease.
+///
+/// A paused leader may have been deposed, so it first confirms its leadership, once for all
+/// leases. It may also be behind another member that has already acknowledged a grant. So it
+/// catches up before it reports a lease as unknown.
+///
+/// # Errors
+/// When leadership cannot be confirmed.
+pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Result<Option<Vec<i64>>, Unavailable> {
+    if !server.leases.is_leading() {
+        return Ok(None);
+    }
+    server.linearizable().await?;
+    if !server.is_leader() {
+        return Ok(None);
+    }
+    if server.state.migration.read().is_receiving() {
+        // Leases arrive at the end of a live migration. Their clients must not take them for
+        // expired.
+        return Err(Unavailable::Timeout);
+    }
+    let clock = &server.clock;
+    let deadline = clock.now() + server.limits.request_timeout;
+    let mut ttls = vec![0; ids.len()];
+    let mut checkpoints = Vec::new();
+    let mut caught_up = false;
+    // Positions in `ids` without an answer.
+    let mut left: Vec<usize> = (0..ids.len()).collect();
+    while !left.is_empty() {
+        let now = clock.now();
+        let (mut unknown, mut expired) = (Vec::new(), Vec::new());
+        for at in left {
+            match server.leases.renew(ids[at], now) {
+                Renewal::NotLeader => return Ok(None),
+                Renewal::Gone if caught_up => {}
+                Renewal::Gone => unknown.push(at),
+                Renewal::Expired => expired.push(at),
+                Renewal::Renewed { ttl_secs, was_checkpointed } => {
+                    server.metrics.lease_renewed.inc();
+                    ttls[at] = ttl_secs;
+                    checkpoints.extend(was_checkpointed.then_some(LeaseCheckpoint { id: ids[at], remaining_ttl: 0 }));
                 }
             }
-            if !unknown.is_empty() {
-                self.linearizable().await?;
-                caught_up = true;
-            } else if !expired.is_empty() {
-                if now >= deadline {
-                    return Err(Unavailable::Timeout);
-                }
-                self.leases().wait_for_revocation(clock).await;
+        }
+        if !unknown.is_empty() {
+            server.linearizable().await?;
+            caught_up = true;
+        } else if !expired.is_empty() {
+            if now >= deadline {
+                return Err(Unavailable::Timeout);
             }
-            left = [unknown, expired].concat();
+            server.leases.wait_for_revocation(clock).await;
         }
-        if !checkpoints.is_empty() {
-            let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
-            return Ok(self.propose(command).await?.ok().map(|_| ttls));
-        }
-        Ok(Some(ttls))
+        left = [unknown, expired].concat();
     }
+    if !checkpoints.is_empty() {
+        let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+        return Ok(server.propose(command).await?.ok().map(|_| ttls));
+    }
+    Ok(Some(ttls))
+}
 
-    /// Whether listing the keys of a lease takes too long for a thread that serves clients.
-    pub(crate) fn has_many_keys(&self, id: i64) -> bool {
-        const MANY_KEYS: usize = 2000;
-        self.state().lessor.read().get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
-    }
+/// Whether listing the keys of a lease takes too long for a thread that serves clients.
+pub(crate) fn has_many_keys(server: &ServerHandle, id: i64) -> bool {
+    const MANY_KEYS: usize = 2000;
+    server.state.lessor.read().get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
+}
 
-    /// Returns the remaining time of a lease if this member leads, else `None`.
-    ///
-    /// # Errors
-    /// When leadership cannot be confirmed.
-    pub(crate) async fn lease_time_left_here(&self, id: i64, keys: bool) -> Result<Option<LeaseTimeToLiveReply>, Unavailable> {
-        if !self.leases().is_leading() {
-            return Ok(None);
-        }
-        if !self.confirm_leadership().await? {
-            return Ok(None);
-        }
-        if self.state().migration.read().is_receiving() {
-            return Err(Unavailable::Timeout);
-        }
-        if self.state().lessor.read().get(id).is_none() {
-            // Catches up, as for renewals.
-            self.linearizable().await?;
-        }
-        let server = self.clone();
-        let read = move || {
-            server.state().lessor.read().get(id).map(|lease| (lease.granted_secs, if keys { lease.keys() } else { Vec::new() }))
-        };
-        let found =
-            if keys && self.has_many_keys(id) { spawn_blocking(read).await.map_err(|_| Unavailable::Stopped)? } else { read() };
-        let Some((granted_ttl_secs, keys)) = found else {
-            return Ok(Some(LeaseTimeToLiveReply { ttl_secs: -1, ..LeaseTimeToLiveReply::default() }));
-        };
-        let Some(left) = self.leases().time_left(id, self.clock().now()) else { return Ok(None) };
-        Ok(Some(LeaseTimeToLiveReply { ttl_secs: left.as_secs().cast_signed(), granted_ttl_secs, keys }))
+/// Returns the remaining time of a lease if this member leads, else `None`.
+///
+/// # Errors
+/// When leadership cannot be confirmed.
+pub(crate) async fn lease_time_left_here(
+    server: &ServerHandle,
+    id: i64,
+    keys: bool,
+) -> Result<Option<LeaseTimeToLiveReply>, Unavailable> {
+    if !server.leases.is_leading() {
+        return Ok(None);
     }
+    server.linearizable().await?;
+    if !server.is_leader() {
+        return Ok(None);
+    }
+    if server.state.migration.read().is_receiving() {
+        return Err(Unavailable::Timeout);
+    }
+    if server.state.lessor.read().get(id).is_none() {
+        // The grant may be acknowledged but not yet applied here, so this member catches up.
+        server.linearizable().await?;
+    }
+    let on_thread = server.clone();
+    let read = move || {
+        on_thread.state.lessor.read().get(id).map(|lease| (lease.granted_secs, if keys { lease.keys() } else { Vec::new() }))
+    };
+    let found =
+        if keys && has_many_keys(server, id) { spawn_blocking(read).await.map_err(|_| Unavailable::Stopped)? } else { read() };
+    let Some((granted_ttl_secs, keys)) = found else {
+        return Ok(Some(LeaseTimeToLiveReply { ttl_secs: -1, ..LeaseTimeToLiveReply::default() }));
+    };
+    let Some(left) = server.leases.time_left(id, server.clock.now()) else { return Ok(None) };
+    Ok(Some(LeaseTimeToLiveReply { ttl_secs: left.as_secs().cast_signed(), granted_ttl_secs, keys }))
 }
 
 #[cfg(test)]
@@ -119,7 +122,7 @@ mod tests {
     use super::*;
     use crate::{
         clock::Clock,
-        server::{background_jobs::tests::isolated_server, consensus::mailbox::Inbox},
+        server::{consensus::mailbox::Inbox, testing::isolated_server},
     };
     use quorate_state::apply::Proposal;
     use quorate_storage::backend::Generation;
@@ -127,7 +130,7 @@ mod tests {
     /// Answers the waiting read with an index.
     fn answer_read(server: &ServerHandle) {
         let mut inbox = Inbox::default();
-        server.node().mailbox.take_now(&mut inbox);
+        server.node.mailbox.take_now(&mut inbox);
         assert_eq!(inbox.reads.len(), 1, "one round at a time is asked for");
         inbox.reads.remove(0).send(Ok(0)).expect("the call waits");
     }
@@ -137,19 +140,19 @@ mod tests {
     #[test]
     fn renewal_waits_for_a_grant_that_is_not_applied_yet() {
         let server = isolated_server();
-        server.leases().leadership(1, true);
-        server.leases().applied(1, &[], Clock::System.now());
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], Clock::System.now());
         // Timeouts need a runtime.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
         let _inside = runtime.enter();
-        let mut renewal = Box::pin(server.renew_leases_here(&[7]));
+        let mut renewal = Box::pin(renew_leases_here(&server, &[7]));
         assert!(renewal.as_mut().now_or_never().is_none(), "leadership is confirmed first");
         answer_read(&server);
         assert!(renewal.as_mut().now_or_never().is_none(), "then it catches up");
-        server.state().lessor.write().grant(7, 5, &Generation::default());
+        server.state.lessor.write().grant(7, 5, &Generation::default());
         answer_read(&server);
         assert_eq!(renewal.as_mut().now_or_never(), Some(Ok(Some(vec![5]))));
-        let mut gone = Box::pin(server.renew_leases_here(&[8, 7, 9]));
+        let mut gone = Box::pin(renew_leases_here(&server, &[8, 7, 9]));
         (0..2).for_each(|_| {
             assert!(gone.as_mut().now_or_never().is_none());
             answer_read(&server);
@@ -163,19 +166,19 @@ mod tests {
     fn renewal_clears_the_checkpoint_of_a_lease() {
         let server = isolated_server();
         let out = Generation::default();
-        server.state().lessor.write().grant(7, 600, &out);
-        server.state().lessor.write().checkpoint(7, 100, &out);
-        server.leases().leadership(1, true);
-        server.leases().applied(1, &[], Clock::System.now());
+        server.state.lessor.write().grant(7, 600, &out);
+        server.state.lessor.write().checkpoint(7, 100, &out);
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], Clock::System.now());
         // Timeouts need a runtime.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
         let _inside = runtime.enter();
-        let mut renewal = Box::pin(server.renew_leases_here(&[7]));
+        let mut renewal = Box::pin(renew_leases_here(&server, &[7]));
         assert!(renewal.as_mut().now_or_never().is_none(), "leadership is confirmed first");
         answer_read(&server);
         assert!(renewal.as_mut().now_or_never().is_none(), "the response waits for the proposal");
         let mut inbox = Inbox::default();
-        server.node().mailbox.take_now(&mut inbox);
+        server.node.mailbox.take_now(&mut inbox);
         let proposed: Vec<_> = inbox.proposals.into_iter().map(|data| Proposal::decode(data).unwrap().command).collect();
         let checkpoints = vec![LeaseCheckpoint { id: 7, remaining_ttl: 0 }];
         assert_eq!(proposed, [Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })]);

@@ -4,21 +4,23 @@
 //! the entry is applied (`membership::change`). Which members are connected can only be checked
 //! here.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
 use prost::Message;
 
-use crate::server::{ServerHandle, Unavailable};
+use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 use quorate_raft::MembershipChange;
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
     refusal::Refusal,
 };
 
-/// How long a member must have been connected to count as connected. Source: etcd.
+/// How long a member must have been connected to count as connected. Source: etcd 3.7,
+/// `server/etcdserver/server.go`.
 const CONNECTED_FOR: Duration = Duration::from_secs(5);
-/// Tenths of the leader's log that a learner needs before it can be promoted. Source: etcd.
+/// Tenths of the leader's log that a learner needs before it can be promoted. Source: etcd 3.7,
+/// `server/etcdserver/server.go`.
 const READY_TENTHS: u64 = 9;
 
 /// Why a change was refused, or why its outcome is unknown.
@@ -38,146 +40,136 @@ pub enum ChangeError {
     NotLeader,
 }
 
-impl ServerHandle {
-    /// All members, by id.
-    pub fn members(&self) -> Vec<Member> {
-        self.state().members.read().iter().cloned().collect()
-    }
-
-    /// Whether this member is a learner, as far as it knows. A learner serves few requests.
-    pub fn is_learner(&self) -> bool {
-        self.state().members.read().get(self.identity().member_id).is_some_and(|member| member.is_learner)
-    }
-
-    /// Adds a member with these peer URLs, which were checked before, and returns it.
-    ///
-    /// # Errors
-    /// See [`ChangeError`].
-    pub async fn add_member(&self, peer_urls: Vec<String>, is_learner: bool) -> Result<Member, ChangeError> {
-        let voters: Vec<u64> = self.state().members.read().voters().map(|member| member.id).collect();
-        if self.limits().strict_reconfig {
-            if !is_learner && !self.state().members.read().may_add_voter() {
-                return Err(Refusal::NotEnoughStarted.into());
-            }
-            if voters.len() > 1 && self.connected(&voters) < quorum(voters.len() + 1) {
-                return Err(ChangeError::Unhealthy);
-            }
+/// Adds a member with these peer URLs, which were checked before, and returns it.
+///
+/// # Errors
+/// See [`ChangeError`].
+pub(crate) async fn add_member(server: &ServerHandle, peer_urls: Vec<String>, is_learner: bool) -> Result<Member, ChangeError> {
+    let voters: Vec<u64> = server.state.members.read().voters().map(|member| member.id).collect();
+    if server.limits.strict_reconfig {
+        if !is_learner && !server.state.members.read().may_add_voter() {
+            return Err(Refusal::NotEnoughStarted.into());
         }
-        let id = added_member_id(&peer_urls, self.clock().unix_millis() / 1000);
-        let member = Member { id, peer_urls, is_learner, ..Member::default() };
-        let step = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
-        self.change_members(step, MemberChange::new(Operation::Add, member.clone())).await?;
-        Ok(member)
-    }
-
-    /// Removes a member. A leader first transfers leadership if another member can take it.
-    ///
-    /// # Errors
-    /// See [`ChangeError`].
-    pub(crate) async fn remove_member(&self, id: u64) -> Result<(), ChangeError> {
-        if self.limits().strict_reconfig {
-            self.check_removal(id)?;
-        }
-        let moved = self.move_leadership_from(id).await;
-        // Of two members, the remaining one would need the vote of the removed one if it did not
-        // receive the change.
-        if !moved && self.limits().strict_reconfig && self.state().members.read().voters().count() == 2 {
+        if voters.len() > 1 && connected(server, &voters) < quorum(voters.len() + 1) {
             return Err(ChangeError::Unhealthy);
         }
-        let change = MemberChange::new(Operation::Remove, Member { id, ..Member::default() });
-        let outcome = self.change_members(MembershipChange::Remove(id), change).await;
-        // The others may have applied the removal of this member, which stops before it could.
-        let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
-        if stopped && id == self.identity().member_id && self.is_removed() { Ok(()) } else { outcome }
     }
+    let id = added_member_id(&peer_urls, server.clock.unix_millis() / 1000);
+    let member = Member { id, peer_urls, is_learner, ..Member::default() };
+    let step = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
+    change_members(server, step, MemberChange::new(Operation::Add, member.clone())).await?;
+    Ok(member)
+}
 
-    fn check_removal(&self, id: u64) -> Result<(), ChangeError> {
-        let members = self.state().members.read();
-        if members.get(id).is_some_and(|member| member.is_learner) {
-            return Ok(());
-        }
-        if !members.may_remove_voter(id) {
-            return Err(Refusal::NotEnoughStarted.into());
-        }
-        let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
-        drop(members);
-        // An unreachable member is not part of the current quorum.
-        let is_down = id != self.identity().member_id && self.transport().active_since(id).is_none();
-        // One more than a majority of the others. Source: etcd.
-        let needed = 2 + voters.len().saturating_sub(1) / 2;
-        if is_down || self.connected(&voters) >= needed { Ok(()) } else { Err(ChangeError::Unhealthy) }
+/// Removes a member. A leader first transfers leadership if another member can take it.
+///
+/// # Errors
+/// See [`ChangeError`].
+pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    if server.limits.strict_reconfig {
+        check_removal(server, id)?;
     }
+    let moved = move_leadership_from(server, id).await;
+    // Of two members, the remaining one would need the vote of the removed one if it did not
+    // receive the change.
+    if !moved && server.limits.strict_reconfig && server.state.members.read().voters().count() == 2 {
+        return Err(ChangeError::Unhealthy);
+    }
+    let change = MemberChange::new(Operation::Remove, Member { id, ..Member::default() });
+    let outcome = change_members(server, MembershipChange::Remove(id), change).await;
+    // If this member removes itself, it may be stopped before it has applied the removal. That is a
+    // success.
+    let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
+    if stopped && id == server.identity.member_id && server.removed.load(Ordering::SeqCst) { Ok(()) } else { outcome }
+}
 
-    /// Counts those of `members` that have been connected long enough, including this one.
-    fn connected(&self, members: &[u64]) -> usize {
-        let since = self.clock().now().checked_sub(CONNECTED_FOR);
-        let is_connected = |id: u64| {
-            let active = self.transport().active_since(id);
-            id == self.identity().member_id || active.is_some_and(|active| since.is_some_and(|since| active <= since))
-        };
-        members.iter().filter(|id| is_connected(**id)).count()
+fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    let members = server.state.members.read();
+    if members.get(id).is_some_and(|member| member.is_learner) {
+        return Ok(());
     }
+    if !members.may_remove_voter(id) {
+        return Err(Refusal::NotEnoughStarted.into());
+    }
+    let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
+    drop(members);
+    // An unreachable member is not part of the current quorum.
+    let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
+    // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
+    // `server/etcdserver/server.go`.
+    let needed = 2 + voters.len().saturating_sub(1) / 2;
+    if is_down || connected(server, &voters) >= needed { Ok(()) } else { Err(ChangeError::Unhealthy) }
+}
 
-    /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
-    /// over in time. A leader can be removed all the same.
-    async fn move_leadership_from(&self, id: u64) -> bool {
-        let others = self.state().members.read().voters().any(|member| member.id != id);
-        if self.node().status().leader != id || !others {
-            return true;
-        }
-        let own = self.identity().member_id;
-        if own == id {
-            self.node().hand_over();
-        } else if !self.is_learner() {
-            self.node().transfer_leader(own);
-        }
-        let mut leadership = self.node().leadership();
-        let moved = async { leadership.wait_for(|now| now.leader != 0 && now.leader != id).await.is_ok() };
-        let moved = matches!(self.clock().timeout(self.limits().election_timeout, moved).await, Ok(true));
-        if !moved {
-            tracing::warn!(member_id = %format!("{id:x}"), "no other member took over from the leader in time");
-        }
-        moved
-    }
+/// Counts those of `members` that have been connected long enough, including this one.
+fn connected(server: &ServerHandle, members: &[u64]) -> usize {
+    let since = server.clock.now().checked_sub(CONNECTED_FOR);
+    let is_connected = |id: u64| {
+        let active = server.transport.active_since(id);
+        id == server.identity.member_id || active.is_some_and(|active| since.is_some_and(|since| active <= since))
+    };
+    members.iter().filter(|id| is_connected(**id)).count()
+}
 
-    /// Promotes a learner that has at least 90 % of the leader's log.
-    ///
-    /// # Errors
-    /// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
-    pub(crate) async fn promote_member_here(&self, id: u64) -> Result<(), ChangeError> {
-        let promoted = self.promote_learner(id).await;
-        match promoted {
-            Ok(()) => self.metrics().learner_promote_successes.inc(),
-            Err(ChangeError::NotLeader) => {}
-            Err(error) => self.metrics().learner_promote_failures.with_label_values(&[&error.to_string()]).inc(),
-        }
-        promoted
+/// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
+/// over in time. A leader can be removed all the same.
+async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
+    let others = server.state.members.read().voters().any(|member| member.id != id);
+    if server.node.status().leader != id || !others {
+        return true;
     }
+    let own = server.identity.member_id;
+    if own == id {
+        server.node.hand_over();
+    } else if !server.is_learner() {
+        server.node.transfer_leader(own);
+    }
+    let mut leadership = server.node.leadership();
+    let moved = async { leadership.wait_for(|now| now.leader != 0 && now.leader != id).await.is_ok() };
+    let moved = matches!(server.clock.timeout(server.limits.election_timeout, moved).await, Ok(true));
+    if !moved {
+        tracing::warn!(member_id = %format!("{id:x}"), "no other member took over from the leader in time");
+    }
+    moved
+}
 
-    async fn promote_learner(&self, id: u64) -> Result<(), ChangeError> {
-        let Some(followers) = self.node().followers().await else { return Err(ChangeError::NotLeader) };
-        let own = followers.matched.get(&self.identity().member_id).copied().unwrap_or_default();
-        let Some(&matched) = followers.matched.get(&id) else { return Err(Refusal::MemberNotFound.into()) };
-        if matched * 10 < own * READY_TENTHS {
-            return Err(ChangeError::LearnerNotReady);
-        }
-        if self.limits().strict_reconfig && !self.state().members.read().may_promote() {
-            return Err(Refusal::NotEnoughStarted.into());
-        }
-        let change = MemberChange::new(Operation::Promote, Member { id, ..Member::default() });
-        self.change_members(MembershipChange::AddVoter(id), change).await
+/// Promotes a learner that has at least 90 % of the leader's log.
+///
+/// # Errors
+/// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
+pub(crate) async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    let promoted = promote_learner(server, id).await;
+    match promoted {
+        Ok(()) => server.metrics.learner_promote_successes.inc(),
+        Err(ChangeError::NotLeader) => {}
+        Err(error) => server.metrics.learner_promote_failures.with_label_values(&[&error.to_string()]).inc(),
     }
+    promoted
+}
 
-    async fn change_members(&self, step: MembershipChange, mut change: MemberChange) -> Result<(), ChangeError> {
-        let limits = self.limits();
-        (change.learners_max, change.strict) = (limits.learners_max, limits.strict_reconfig);
-        let queue = |id| {
-            change.proposal = id;
-            let context = Bytes::from(change.encode_to_vec());
-            self.check_size(&context)?;
-            self.node().queue_change(id, step, context)
-        };
-        self.outcome_of(None, queue).await??;
-        Ok(())
+async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    let Some(followers) = server.node.followers().await else { return Err(ChangeError::NotLeader) };
+    let own = followers.matched.get(&server.identity.member_id).copied().unwrap_or_default();
+    let Some(&matched) = followers.matched.get(&id) else { return Err(Refusal::MemberNotFound.into()) };
+    if matched * 10 < own * READY_TENTHS {
+        return Err(ChangeError::LearnerNotReady);
     }
+    if server.limits.strict_reconfig && !server.state.members.read().may_promote() {
+        return Err(Refusal::NotEnoughStarted.into());
+    }
+    let change = MemberChange::new(Operation::Promote, Member { id, ..Member::default() });
+    change_members(server, MembershipChange::AddVoter(id), change).await
+}
+
+async fn change_members(server: &ServerHandle, step: MembershipChange, mut change: MemberChange) -> Result<(), ChangeError> {
+    let limits = &server.limits;
+    (change.learners_max, change.strict) = (limits.learners_max, limits.strict_reconfig);
+    let queue = |id| {
+        change.proposal = id;
+        let context = Bytes::from(change.encode_to_vec());
+        server.check_size(&context)?;
+        server.node.queue_change(id, step, context)
+    };
+    server.outcome_of(None, queue).await??;
+    Ok(())
 }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use quorate_state::membership::{Membership, quorum};
 
-/// See the module.
+/// The members that disagree with this one about a data directory.
 #[derive(Default)]
 pub struct DirectoryConflicts(Mutex<Conflicts>);
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 
-use crate::server::{ServerHandle, Unavailable};
+use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 use quorate_state::apply::{ClusterOrigin, Command};
 
 /// Pause between two attempts.
@@ -17,16 +17,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 ///
 /// On return, everything acknowledged before this call is applied here.
 pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<String>) {
-    let member_id = server.identity().member_id;
+    let member_id = server.identity.member_id;
     let attributes = Attributes { name, client_urls };
     let command = Command::MemberAttributes(ClusterMemberAttrSetRequest { member_id, member_attributes: Some(attributes) });
     while let Err(error) = try_to_publish(server, &command).await {
         tracing::warn!(%error, "failed to publish this member; trying again");
-        server.clock().sleep(RETRY_PAUSE).await;
+        server.clock.sleep(RETRY_PAUSE).await;
     }
-    // The other members have measured the age of tokens for longer than this one. So each token is
-    // renewed at its first use here.
-    server.auth().token_expiry.mark_applied(server.progress().index(), server.clock().now());
+    // This member does not know how old the existing tokens are, and other members may soon expire
+    // them. After this mark, each of them is renewed at its first use here.
+    server.auth.token_expiry.mark_applied(server.progress.index(), server.clock.now());
 }
 
 async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), Unavailable> {
@@ -37,16 +37,17 @@ async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), 
     server.propose(command.clone()).await.map(drop)
 }
 
-/// Returns the origin of the cluster. If it has none yet, proposes `candidate`, a random number.
+/// Returns the origin of the cluster, which tells it from another cluster that was created with the
+/// same flags. If it has none yet, proposes `candidate`, a random number.
 pub(crate) async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
     loop {
-        let origin = server.state().members.read().origin();
+        let origin = server.state.members.read().origin();
         if let Some(origin) = origin {
             return origin;
         }
         if let Err(error) = server.propose(Command::ClusterOrigin(ClusterOrigin { id: candidate })).await {
             tracing::warn!(%error, "the origin of the cluster is not set yet");
-            server.clock().sleep(RETRY_PAUSE).await;
+            server.clock.sleep(RETRY_PAUSE).await;
         }
     }
 }

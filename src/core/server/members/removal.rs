@@ -18,13 +18,15 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::server::OnRemoved;
 use quorate_state::membership::{Membership, quorum};
 
 /// After the first voter has refused this member, it waits this long for others.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The members that have refused this removed member. See the module.
+/// Called when this member was removed from the cluster and may stop. May be called more than once.
+pub(crate) type OnRemoved = Box<dyn Fn() + Send + Sync>;
+
+/// The members that have refused this removed member.
 pub struct RemovalConfirmations {
     own: u64,
     confirmations: Mutex<Confirmations>,

@@ -13,8 +13,8 @@ use quorate_proto::{
 };
 use slab::Slab;
 
-use crate::server::Unavailable;
-use quorate_state::{apply::Command, key_range::parent_path};
+use crate::server::unavailable::Unavailable;
+use quorate_state::key_range::parent_path;
 
 /// Observations at a time.
 const OBSERVERS_MAX: usize = 8;
@@ -22,7 +22,7 @@ const OBSERVERS_MAX: usize = 8;
 const NAMES_MAX: usize = 4096;
 const OTHERS: &[u8] = b"(others)";
 
-/// See the module.
+/// The counts of the observations in progress.
 #[derive(Default)]
 pub struct Activity {
     is_observed: AtomicBool,
@@ -60,17 +60,6 @@ impl Activity {
         });
     }
 
-    /// Counts the operations of a command.
-    pub fn command(&self, client: &str, command: &Command) {
-        match command {
-            Command::Put(put) => self.write(client, &put.key, put.value.len()),
-            Command::DeleteRange(delete) => self.write(client, &delete.key, 0),
-            Command::Txn(txn) => self.txn(client, txn),
-            Command::Tree(write) => self.write(client, &write.path, command.body_len()),
-            _ => {}
-        }
-    }
-
     /// Counts the operations of a transaction as if its compares hold.
     pub fn txn(&self, client: &str, txn: &TxnRequest) {
         for request in txn.success.iter().filter_map(|op| op.request.as_ref()) {
@@ -83,7 +72,8 @@ impl Activity {
         }
     }
 
-    fn write(&self, client: &str, key: &[u8], bytes: usize) {
+    /// Counts a write of this many bytes besides the key.
+    pub fn write(&self, client: &str, key: &[u8], bytes: usize) {
         self.count(client, key, &|traffic| {
             traffic.writes += 1;
             traffic.written_bytes += (key.len() + bytes) as u64;

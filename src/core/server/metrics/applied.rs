@@ -1,7 +1,7 @@
 //! Counts the operations of a batch of applied entries. They are added to the metrics once per
 //! batch.
 
-use super::Metrics;
+use super::table::Metrics;
 use quorate_state::{
     apply::{Effect, OpReply, Reply},
     mvcc::{ChangeKind, RevisionChanges},

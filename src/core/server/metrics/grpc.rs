@@ -85,7 +85,7 @@ impl GrpcMetrics {
         const LABELS: [&str; 3] = ["grpc_type", "grpc_service", "grpc_method"];
         const WITH_CODE: [&str; 4] = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
         let counter = |name: &str, help: &str, labels: &[&str]| {
-            let counter = IntCounterVec::new(Opts::new(name, help), labels).expect(super::WELL_FORMED);
+            let counter = IntCounterVec::new(Opts::new(name, help), labels).expect("the names and labels are well-formed");
             registry.register(Box::new(counter.clone())).expect("these names stand only here");
             counter
         };
@@ -95,7 +95,7 @@ impl GrpcMetrics {
         let sent = counter("grpc_server_msg_sent_total", "Messages sent in RPCs", &LABELS);
         let handling = extensive.then(|| {
             let options = HistogramOpts::new("grpc_server_handling_seconds", "Duration of an RPC");
-            let histogram = HistogramVec::new(options, &LABELS).expect(super::WELL_FORMED);
+            let histogram = HistogramVec::new(options, &LABELS).expect("the names and labels are well-formed");
             registry.register(Box::new(histogram.clone())).expect("this name stands only here");
             histogram
         });

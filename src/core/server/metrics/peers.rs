@@ -1,6 +1,6 @@
 //! Metrics of the links to other members, labelled with their ids as in etcd.
 
-use super::Metrics;
+use super::table::Metrics;
 use crate::peer::LinkEvent;
 
 impl Metrics {
@@ -29,7 +29,8 @@ impl Metrics {
             self.known_peers.with_label_values(&[&local, &remote]).set(1);
             if id != own {
                 self.active_peers.with_label_values(&[&local, &remote]).set(i64::from(is_connected));
-                // Prometheus sees the first failure as an increase only if the series existed before.
+                // Prometheus sees the first failure as an increase only if the series existed
+                // before.
                 self.peer_sent_failures.with_label_values(&[&remote]);
             }
         }

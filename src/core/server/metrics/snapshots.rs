@@ -1,6 +1,7 @@
 //! Metrics of snapshot transfers between members, labelled with the other member's id as in etcd.
 
-use super::{super::super::peer::SnapshotTransferEvent, Metrics};
+use super::table::Metrics;
+use crate::peer::SnapshotTransferEvent;
 
 impl Metrics {
     /// Counts the start or the end of a transfer with `member`. As in etcd, only successful

@@ -53,7 +53,7 @@ impl QueuedEvents {
     }
 }
 
-/// See the module.
+/// The responses of one stream that its client has not received yet.
 pub(crate) struct WatchQueue {
     state: Mutex<State>,
     total: Arc<QueuedEvents>,

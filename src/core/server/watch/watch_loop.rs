@@ -7,8 +7,8 @@
 //!   from history. So apply never waits.
 //! - Requests are limited per stream. Each holds one of [`WATCH_REQUESTS_IN_FLIGHT`] permits until
 //!   it was handled.
-//! - In each turn the thread takes work from the mailbox and serves one slice of history, so neither delays
-//!   the other for long.
+//! - In each turn the thread takes work from the mailbox and serves one slice of history, so
+//!   neither delays the other for long.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -113,8 +113,8 @@ impl WatchHandle {
         (Self { shared: Arc::clone(&shared) }, WatchLoop { shared, hub })
     }
 
-    /// Whether any watcher needs revisions. Ask only after they were made readable.
-    /// [`Self::publish`] checks this itself.
+    /// Whether any watcher needs revisions. The caller must make the revisions readable before it
+    /// asks, so that a new watcher finds them in history. [`Self::publish`] checks this itself.
     pub fn active(&self) -> bool {
         self.shared.interest.any()
     }
@@ -148,8 +148,9 @@ impl WatchHandle {
         self.shared.update_mailbox(|mailbox| mailbox.overflowed = true);
     }
 
-    /// Ends all streams that are open now, because authentication was enabled. Clients can open them
-    /// again with a user. Requests that were checked before come too late.
+    /// Ends all streams that are open now, because authentication was enabled. Clients can open
+    /// them again with a user. Requests that are still queued were checked without authentication,
+    /// and get no events either.
     pub(crate) fn end_open_streams(&self) {
         let queues: Vec<_> = self.shared.mailbox.lock().streams.values().cloned().collect();
         for queue in queues {
@@ -312,7 +313,7 @@ impl Shared {
     }
 }
 
-/// Runs the hub. See the module.
+/// Runs the hub, turn by turn.
 pub struct WatchLoop {
     shared: Arc<Shared>,
     hub: WatchHub,

@@ -4,22 +4,13 @@ use std::{collections::VecDeque, time::Instant};
 
 use bytes::Bytes;
 
+use crate::server::consensus::mailbox::ProposedChange;
 use quorate_raft::{MembershipChange, ProposeError};
 
 /// Largest number of queued changes.
 const CHANGES_MAX: usize = 64;
 
-/// A proposed membership change.
-#[derive(Debug)]
-pub(crate) struct ProposedChange {
-    /// The proposal id, under which the request waits for the outcome.
-    pub id: u64,
-    pub change: MembershipChange,
-    /// The command for the state machine.
-    pub context: Bytes,
-}
-
-/// See the module.
+/// The waiting changes in order, each with its deadline.
 #[derive(Default)]
 pub(super) struct QueuedChanges(VecDeque<(Instant, ProposedChange)>);
 

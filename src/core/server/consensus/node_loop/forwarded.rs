@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use crate::server::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
-/// See the module.
+/// The proposals that this follower has forwarded and not yet seen committed.
 #[derive(Default)]
 pub(super) struct ForwardedProposals {
     /// Deadline and bytes of each proposal, by id.

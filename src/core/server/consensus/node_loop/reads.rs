@@ -1,8 +1,8 @@
 //! Linearizable reads that wait for a read index, and the rounds that fetch it.
 //!
 //! A round confirms the leader's commit index as of its start. So a read joins only a round that
-//! starts after the read arrived. Few rounds run at a time; reads that arrive meanwhile share the
-//! next one.
+//! starts after the read arrived (section 6.4 of Ongaro's dissertation on Raft). Two rounds run at
+//! a time; reads that arrive meanwhile share the next one.
 //!
 //! A slow round is requested again, because its request may be lost. The first answer counts, even
 //! to the first request: between distant or busy members it is only slow.
@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::server::consensus::{mailbox::ReadWaiter, node_handle::ReadError};
+use crate::server::consensus::mailbox::{ReadError, ReadWaiter};
 use quorate_raft::ReadReady;
 
 /// Rounds in progress at a time.

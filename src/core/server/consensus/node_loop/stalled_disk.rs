@@ -15,7 +15,7 @@ use std::{
 /// Lowest throughput of a working disk, in bytes per second.
 const BYTES_PER_SECOND_MIN: usize = 8 * 1024 * 1024;
 
-/// See the module.
+/// The log writes in progress, and the time of their last progress.
 pub(super) struct StalledDisk {
     timeout: Duration,
     in_flight: VecDeque<Write>,

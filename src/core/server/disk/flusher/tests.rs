@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::{CompactionRequest, LeaseGrantRequest, PutReque
 
 use super::*;
 use crate::{
-    server::{CompactHashes, StoreHistory},
+    server::{corruption::compact_hashes::CompactHashes, watch::history::StoreHistory},
     watch::History,
 };
 use quorate_raft::{Committed, EntryKind};
@@ -424,7 +424,7 @@ fn sweep_writes_each_page_about_once() {
     let (flusher, on_disk) = overwritten(&world, KEYS);
     let (disk, before) = (&world.hooked.disk, world.hooked.sizes().unwrap().allocated);
     // While this is open no page is reused, so the file grows by everything that is written.
-    let _snapshot = disk.read().unwrap();
+    let _read_transaction = disk.read().unwrap();
     let mut slices = 0;
     while let Some(slice) = world.sweep.slice(on_disk.main_revision) {
         let generation = world.backend.rotate().unwrap();
@@ -446,7 +446,7 @@ fn sweep_writes_each_page_about_once() {
 /// Regression: a compaction during a slow transfer to a new member made the file grow tenfold,
 /// until writes were refused.
 #[test]
-fn sweep_pauses_when_an_open_snapshot_makes_the_file_grow() {
+fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     const KEYS: u64 = 30_000;
     let world = World::new();
     let (flusher, mut on_disk) = overwritten(&world, KEYS);
@@ -470,8 +470,8 @@ fn sweep_pauses_when_an_open_snapshot_makes_the_file_grow() {
     assert!(after.allocated < before + before / 2, "{after:?}, before {before}");
 }
 
-/// Regression: the hash of a compaction reads a snapshot, and the sweep meanwhile made the file
-/// grow to several times its size.
+/// Regression: the hash of a compaction holds a read transaction, and the sweep meanwhile made the
+/// file grow to several times its size.
 #[test]
 fn sweep_waits_for_the_hash_of_its_compaction() {
     let world = World::new();

@@ -28,9 +28,7 @@ use std::{
 
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body::Body;
 use hyper::{
-    body::Incoming,
     server::conn::{http1, http2},
     service::service_fn,
 };
@@ -42,26 +40,29 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 use tower_service::Service;
 
-pub(crate) use super::bind::Listener;
 use super::{
     bind::Accepted,
+    body::OutgoingBody,
     call_metrics::RequestBody,
     connection_info::{AfterUpgrade, ConnectionInfo},
     connections::CloseReason,
     http::HttpHandler,
-    requests::RequestHandler,
+    requests::{RequestHandler, Serves},
     socket::{ClientStream, NewCalls},
 };
-pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 use crate::{
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,
     },
-    server::{Stop, metrics::Metrics},
+    server::metrics::Metrics,
 };
+
+pub(crate) use super::bind::Listener;
+pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 
 /// The first bytes of an HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -91,22 +92,6 @@ const _: () = assert!(STREAM_WINDOW_BYTES <= CONNECTION_WINDOW_BYTES);
 // must stay below that.
 const _: () = assert!(STREAM_WINDOW_BYTES / MESSAGE_BYTES_MIN * (256 - MESSAGE_BYTES_MIN) <= CONNECTION_WINDOW_BYTES / 2);
 
-/// Which requests a listener serves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Serves {
-    GrpcAndHttp,
-    Grpc,
-    Http,
-}
-
-/// A boxed error.
-pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
-
-/// Body of a response.
-pub(crate) trait OutgoingBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
-
-impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> OutgoingBody for B {}
-
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
 pub(crate) trait ConnectionService<Q, A>:
@@ -127,7 +112,7 @@ struct ConnectionServer<G, H> {
     http: H,
     metrics: Arc<Metrics>,
     limits: ConnectionLimits,
-    stop: Stop,
+    stop: CancellationToken,
     tls: Option<Arc<ServerTls>>,
     /// Whether the listener accepts connections without TLS.
     plain: bool,
@@ -144,16 +129,16 @@ pub(crate) async fn serve<G, GB, H>(
     http: H,
     metrics: Arc<Metrics>,
     limits: ConnectionLimits,
-    stop: Stop,
+    stop: CancellationToken,
 ) where
-    G: ConnectionService<RequestBody<Incoming>, GB>,
+    G: ConnectionService<RequestBody, GB>,
     GB: OutgoingBody,
-    H: HttpHandler<Incoming>,
+    H: HttpHandler,
 {
     let (tls, plain) = (listener.tls.clone(), listener.plain);
     let server = ConnectionServer { serves, grpc, http, metrics, limits, stop, tls, plain };
     let mut connections = JoinSet::new();
-    let mut stopped = pin!(server.stop.wait());
+    let mut stopped = pin!(server.stop.cancelled());
     loop {
         let accepted = tokio::select! {
             () = &mut stopped => break,
@@ -171,7 +156,8 @@ pub(crate) async fn serve<G, GB, H>(
                 }
             }
         };
-        let server = server.clone();
+        // Each poll of a token takes its lock, so connections do not share one.
+        let server = ConnectionServer { stop: server.stop.child_token(), ..server.clone() };
         connections.spawn(async move {
             let _slot = slot;
             server.serve_connection(accepted).await;
@@ -185,11 +171,11 @@ pub(crate) async fn serve<G, GB, H>(
     }
 }
 
-impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
+impl<G, H: HttpHandler> ConnectionServer<G, H> {
     /// Serves a connection from the TLS handshake until it is closed.
     async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted)
     where
-        G: ConnectionService<RequestBody<Incoming>, GB>,
+        G: ConnectionService<RequestBody, GB>,
         GB: OutgoingBody,
     {
         let Self { serves, grpc, http, metrics, limits, stop, tls, plain } = self;
@@ -200,7 +186,7 @@ impl<G, H: HttpHandler<Incoming>> ConnectionServer<G, H> {
             return;
         }
         let opened = tokio::select! {
-            () = stop.wait() => return,
+            () = stop.cancelled() => return,
             opened = open(socket, tls, plain, serves, &limits) => opened,
         };
         let opened = match opened {
@@ -293,12 +279,12 @@ fn is_connection_error(error: &io::Error) -> bool {
 async fn handle_requests<G, GB, H>(
     Opened { stream, protocol, first }: Opened,
     handler: RequestHandler<G, H>,
-    stop: &Stop,
+    stop: &CancellationToken,
     mut close_requested: oneshot::Receiver<CloseReason>,
 ) where
-    G: ConnectionService<RequestBody<Incoming>, GB>,
+    G: ConnectionService<RequestBody, GB>,
     GB: OutgoingBody,
-    H: HttpHandler<Incoming>,
+    H: HttpHandler,
 {
     let (handler, new_calls) = (Arc::new(handler), NewCalls::default());
     let io = TokioIo::new(ClientStream::new(first, stream, new_calls.clone()));
@@ -360,7 +346,7 @@ async fn handle_requests<G, GB, H>(
 /// | [`CloseReason::Unread`] | are cut off |
 async fn run_until_closed<C>(
     mut connection: Pin<&mut C>,
-    stop: &Stop,
+    stop: &CancellationToken,
     close_requested: &mut oneshot::Receiver<CloseReason>,
     finish: impl FnOnce(Pin<&mut C>),
 ) -> Result<hyper::Result<()>, CloseReason>
@@ -369,7 +355,7 @@ where
 {
     let reason = tokio::select! {
         ended = connection.as_mut() => return Ok(ended),
-        () = stop.wait() => {
+        () = stop.cancelled() => {
             finish(connection.as_mut());
             return Ok(connection.await);
         }

@@ -1,0 +1,193 @@
+//! [`JsonGateway`]: turns an HTTP request into a call of a gRPC service, and its response into JSON.
+
+use std::{convert::Infallible, future::poll_fn, sync::Arc};
+
+use bytes::Bytes;
+use http::{
+    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header::TRANSFER_ENCODING, request::Parts,
+};
+use http_body::Body as HttpBody;
+use http_body_util::{BodyExt, Either, Full};
+use parking_lot::Mutex;
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
+use tonic::Status;
+
+use super::{
+    errors::{stream_error, unary_error, undecodable},
+    large_responses::{LargeResponse, PIECE_BYTES},
+    metadata,
+    requests::{self, JsonMessages},
+    responses::{GrpcMessages, UnaryResponse},
+    routes::Route,
+    streams::{LineBody, Lines, RequestStream},
+};
+use crate::{
+    api::grpc::{
+        router::GrpcRouter,
+        unary::{GrpcBody, NESTED_BYTES_MAX, decode_blocking},
+    },
+    listener::{
+        accept::ConnectionLimits,
+        body::{BoxError, CallBody},
+        call_metrics::ResponseBody,
+        connection_info::ConnectionInfo,
+        http::{Body, JSON, complete, failure},
+        requests::call_grpc,
+    },
+    message_json::Style,
+    security::tls::PeerCertificate,
+    server::metrics::Metrics,
+};
+
+/// JSON may take this many times the bytes of the request that it describes. Base64 takes 4/3.
+const JSON_EXPANSION_MAX: usize = 2;
+/// Metadata of gRPC that etcd's JSON gateway passes on in each response.
+const GRPC_CONTENT_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-content-type");
+
+/// Serves the client API as JSON.
+#[derive(Clone)]
+pub(crate) struct JsonGateway {
+    pub(super) inner: Arc<Inner>,
+}
+
+pub(super) struct Inner {
+    /// Locked only while a call is created.
+    grpc: Mutex<GrpcRouter>,
+    metrics: Arc<Metrics>,
+    pub limits: ConnectionLimits,
+    pub json_bytes_max: usize,
+}
+
+impl JsonGateway {
+    pub(crate) fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
+        let json_bytes_max = JSON_EXPANSION_MAX * grpc.server.limits.message_bytes_max();
+        Self { inner: Arc::new(Inner { grpc: Mutex::new(grpc), metrics, limits, json_bytes_max }) }
+    }
+
+    pub(super) async fn answer_call<B>(self, head: Parts, body: B) -> Response<Body>
+    where
+        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        if let Some(refused) = self.refuse_common_name(&head.extensions) {
+            return refused;
+        }
+        let Some(route) = Route::find(head.uri.path()) else {
+            return unary_error(&Status::not_found("Not Found"));
+        };
+        if head.method != Method::POST {
+            return unary_error(&Status::unimplemented("Method Not Allowed"));
+        }
+        let is_stream = route.method.returns_stream;
+        let answer = if is_stream { self.stream(route, &head, body).await } else { self.unary(route, &head, body).await };
+        match answer {
+            Ok(mut response) => {
+                response.headers_mut().insert(GRPC_CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+                response
+            }
+            Err(status) if is_stream => stream_error(&status),
+            Err(status) => unary_error(&status),
+        }
+    }
+
+    /// Refuses clients that may expect to be identified by their certificate. Source: etcd 3.7,
+    /// `server/embed/serve.go`.
+    fn refuse_common_name(&self, extensions: &Extensions) -> Option<Response<Body>> {
+        let has_name = extensions.get::<PeerCertificate>().is_some_and(|certificate| !certificate.common_name.is_empty());
+        let text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
+        (has_name && self.inner.grpc.lock().server.state.auth.is_enabled()).then(|| failure(StatusCode::BAD_REQUEST, text))
+    }
+
+    async fn unary<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
+    where
+        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        let request = self.read_request(route, head, body).await?;
+        let call = async {
+            let response =
+                UnaryResponse::begin(self.call(route, head, Either::Right(Either::Left(Full::new(request)))).await).await?;
+            if response.bytes > PIECE_BYTES {
+                let usage = head.extensions.get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.usage));
+                let body = LargeResponse::new(route.method.response.clone(), response.first, response.rest, usage);
+                return Ok(streamed(body));
+            }
+            let json = route.method.response.decode(response.read().await?, Style::Gateway).map_err(undecodable)?;
+            Ok(complete(StatusCode::OK, JSON, serde_json::to_vec(&json).map_err(undecodable)?))
+        };
+        match metadata::timeout(&head.headers)? {
+            Some(within) => timeout(within, call).await.unwrap_or_else(|_| Err(metadata::deadline_exceeded())),
+            None => call.await,
+        }
+    }
+
+    /// Calls a method that returns a stream.
+    async fn stream<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
+    where
+        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        let deadline = metadata::timeout(&head.headers)?.map(|within| Box::pin(sleep(within)));
+        let (failed, request_error) = oneshot::channel();
+        let response = if route.method.takes_stream {
+            let messages = self.json_messages(body, true);
+            let requests = RequestStream { messages, kind: route.method.request.clone(), failed: Some(failed) };
+            self.call(route, head, Either::Right(Either::Right(requests.boxed_unsync()))).await
+        } else {
+            let request = self.read_request(route, head, body).await?;
+            self.call(route, head, Either::Right(Either::Left(Full::new(request)))).await
+        };
+        let mut lines = Lines {
+            responses: GrpcMessages::new(response),
+            kind: route.method.response.clone(),
+            request_error: Some(request_error),
+            incomplete: None,
+            deadline,
+        };
+        let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
+            return Ok(complete(StatusCode::OK, JSON, Bytes::new()));
+        };
+        Ok(streamed(LineBody { first: Some(first), rest: Some(lines) }))
+    }
+
+    /// Reads the first object of the body. An empty body is an empty request.
+    async fn read_request<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Bytes, Status>
+    where
+        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin,
+    {
+        let mut messages = self.json_messages(body, false);
+        let json = poll_fn(|cx| messages.poll_next(cx)).await.transpose()?.unwrap_or_else(|| Bytes::from_static(b"{}"));
+        if head.headers.contains_key(TRANSFER_ENCODING) {
+            // The connection can serve the next request only after the last chunk.
+            messages.finish(json.len()).await?;
+        }
+        let (kind, is_large) = (route.method.request.clone(), json.len() > NESTED_BYTES_MAX);
+        let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
+        if is_large { decode_blocking(encode).await } else { encode() }
+    }
+
+    fn json_messages<B>(&self, body: B, is_stream: bool) -> JsonMessages<B> {
+        JsonMessages::new(body, is_stream, self.inner.json_bytes_max, Arc::clone(&self.inner.limits.unfinished))
+    }
+
+    /// Calls the service, with the credentials of the HTTP request.
+    async fn call(&self, route: &Route, head: &Parts, body: CallBody) -> Response<ResponseBody<GrpcBody>> {
+        let Inner { grpc, metrics, limits, .. } = &*self.inner;
+        let mut request = Request::new(body);
+        *request.uri_mut() = route.grpc.clone();
+        *request.headers_mut() = metadata::of(&head.headers);
+        let connection = head.extensions.get::<Arc<ConnectionInfo>>();
+        // The certificate is not passed on, because its common name must not identify a user.
+        if let Some(connection) = connection {
+            request.extensions_mut().insert(Arc::clone(connection));
+        }
+        let response: Result<_, Infallible> = call_grpc(grpc, metrics, limits, request).await;
+        let Ok(response) = response;
+        response
+    }
+}
+
+/// A successful response whose body is a stream.
+fn streamed(body: impl HttpBody<Data = Bytes, Error = BoxError> + Send + 'static) -> Response<Body> {
+    complete(StatusCode::OK, JSON, Bytes::new()).map(|_| Body::Right(body.boxed_unsync()))
+}

@@ -1,0 +1,22 @@
+//! Decides whether a request asks for the OpenAPI document, a WebSocket or a plain call.
+
+use http::{Request, Response, StatusCode};
+use hyper::body::Incoming;
+
+use super::{calls::JsonGateway, openapi, routes, websocket};
+use crate::listener::http::{Body, JSON, complete};
+
+impl JsonGateway {
+    /// Whether the JSON gateway answers requests for this path, at least with an error.
+    pub(crate) fn serves(path: &str) -> bool {
+        path == openapi::PATH || routes::strip_version(path).is_some()
+    }
+
+    pub(crate) async fn answer(self, request: Request<Incoming>) -> Response<Body> {
+        let (head, body) = request.into_parts();
+        if head.uri.path() == openapi::PATH {
+            return complete(StatusCode::OK, JSON, openapi::document());
+        }
+        if websocket::is_requested(&head.headers) { self.open_websocket(head) } else { self.answer_call(head, body).await }
+    }
+}

@@ -1,0 +1,199 @@
+//! `Txn`: a transaction with writes is replicated like a put. One without is read like a range.
+
+use bytes::Bytes;
+use futures_util::future::Either;
+use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
+use tonic::Status;
+
+use super::{
+    encoding::TxnResponse,
+    validate,
+    writes::{RESPONSE_TOO_LARGE, missing_reply},
+};
+use crate::{
+    api::grpc::{
+        audited::{audited, propose},
+        blocking::run_blocking,
+        credentials::{RequestCredentials, check_auth_unchanged},
+        error::{ApiError, read_result},
+        reads::{INLINE_READ, admit_large_response, admit_long_read, admit_long_response, admit_short_read, read_at},
+        space_quota::{check_space, txn_cost},
+        unary::Reserved,
+    },
+    limits,
+    security::audit::Change,
+    server::{Reservation, ServerHandle, Stage},
+};
+use quorate_state::{
+    apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
+    key_range::KeyRange,
+    mvcc::{RangeBudget, fits_in_budget},
+};
+
+/// Limit for the operations of a read-only transaction on a thread that serves clients. Their
+/// values are limited by [`INLINE_READ`].
+const INLINE_OPS_MAX: usize = 128;
+
+/// Serves `Txn` for a caller inside this process.
+///
+/// # Errors
+/// Those of [`validate::txn`], those of its operations, and `ResourceExhausted` if the response
+/// exceeds 64 MiB.
+pub async fn local_txn(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: TxnRequest,
+) -> Result<TxnResponse, Status> {
+    Ok(txn(server, credentials, request).await?.0)
+}
+
+/// Serves `Txn`. It is not `async`, so that its future holds the request only once.
+pub(crate) fn txn(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: TxnRequest,
+) -> impl Future<Output = Result<Reserved<TxnResponse>, Status>> {
+    if reads_only(&request) {
+        Either::Left(read_txn(server, credentials, request))
+    } else {
+        Either::Right(audited(write_txn, Change::txn)(server, credentials, request))
+    }
+}
+
+async fn write_txn(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: TxnRequest,
+) -> Result<Reserved<TxnResponse>, Status> {
+    server.metrics.activity.txn(credentials.address(), &request);
+    validate::txn(&request, server.limits.txn_ops_max)?;
+    check_space(&server, txn_cost(&request)).await?;
+    check_kept_values(&server, &request).await?;
+    if reads_ranges(&request) {
+        admit_long_response(&server).await?;
+    } else {
+        admit_short_read(&server, &credentials).await?;
+    }
+    let caller = credentials.caller(&server).await?;
+    match propose(&server, &credentials, caller, Command::Txn(request)).await? {
+        Reply::Op(OpReply::Txn(reply)) => {
+            Ok(Reserved(TxnResponse::new(server.header_at(reply.revision), reply), server.response_budget.reservation()))
+        }
+        reply => Err(missing_reply(&reply)),
+    }
+}
+
+/// Serves a transaction that contains only ranges.
+///
+/// It is linearizable unless all of its ranges are serializable. A transaction without operations
+/// counts as serializable. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
+async fn read_txn(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: TxnRequest,
+) -> Result<Reserved<TxnResponse>, Status> {
+    let timer = server.metrics.time_request("ReadonlyTxn");
+    validate::txn(&request, server.limits.txn_ops_max)?;
+    server.metrics.activity.txn(credentials.address(), &request);
+    let is_serializable = |op: &RequestOp| matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable);
+    if !request.success.iter().chain(&request.failure).all(is_serializable) {
+        server.linearizable().await?;
+    }
+    let caller =
+        credentials.authorize(&server, |auth, author| auth.check_txn(author, &request, &server.state.lessor.read())).await?;
+    Stage::Read.begin();
+    server.metrics.txn.inc();
+    let (reply, reservation) = run_within_limits(&server, &credentials, request).await?;
+    check_auth_unchanged(&server, &caller)?;
+    server.metrics.range.inc_by(reply.replies.len() as u64);
+    Stage::Respond.begin();
+    let response = TxnResponse::new(server.header_at(reply.revision), reply);
+    timer.succeeded();
+    Ok(Reserved(response, reservation))
+}
+
+/// Runs a read-only transaction with up to three budgets, until one is enough: as a short read, as
+/// a long read, and with memory reserved for the largest response.
+async fn run_within_limits(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    request: TxnRequest,
+) -> Result<(TxnReply, Reservation), Status> {
+    let ops = request.compare.len() + request.success.len() + request.failure.len();
+    let is_short = ops <= INLINE_OPS_MAX && request.compare.iter().all(|compare| compare.range_end.is_empty());
+    let on_thread = server.clone();
+    let run = move |budget| read_result(&on_thread, run_read_txn(&on_thread.state.store, &request, budget));
+    let run_long = async |bytes_max| {
+        let _turn = admit_long_read(server, credentials).await?;
+        let (run, budget) = (run.clone(), RangeBudget { keys_max: limits::READ_TXN_KEYS_MAX, bytes_max });
+        run_blocking(move || run(budget)).await
+    };
+    let mut reservation = server.response_budget.reservation();
+    if is_short {
+        admit_short_read(server, credentials).await?;
+        if let Some(reply) = run(INLINE_READ)? {
+            return Ok((reply, reservation));
+        }
+    }
+    if let Some(reply) = run_long(server.response_budget.large_bytes().min(limits::TXN_RESPONSE_BYTES_MAX)).await? {
+        return Ok((reply, reservation));
+    }
+    // The size of a large response is known only afterwards. It is copied once when it is sent.
+    if !reservation.try_reserve(2 * limits::TXN_RESPONSE_BYTES_MAX) {
+        admit_large_response(server, credentials, &mut reservation).await?;
+    }
+    let reply = run_long(limits::TXN_RESPONSE_BYTES_MAX).await?;
+    reservation.end_turn();
+    let too_large = || Status::resource_exhausted(format!("quorate: the transaction is refused: {RESPONSE_TOO_LARGE}"));
+    Ok((reply.ok_or_else(too_large)?, reservation))
+}
+
+/// Refuses a transaction whose puts with `ignore_value` write too many bytes again. They have a
+/// limit of their own, [`limits::IGNORE_VALUE_BYTES_MAX`].
+async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Result<(), Status> {
+    let mut keys = Vec::new();
+    collect_kept_keys(request, &mut keys);
+    if keys.len() < 2 {
+        return Ok(());
+    }
+    let on_thread = server.clone();
+    let fits = move || -> Result<bool, Status> {
+        let read = read_at(&on_thread, 0, |view| {
+            let mut budget = RangeBudget { bytes_max: limits::IGNORE_VALUE_BYTES_MAX, ..RangeBudget::UNLIMITED };
+            for key in &keys {
+                if !fits_in_budget(view, &KeyRange::One(key.clone()), &mut budget)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        });
+        Ok(read?.0)
+    };
+    if run_blocking(fits).await? { Ok(()) } else { Err(ApiError::RequestTooLarge.into()) }
+}
+
+/// Collects the keys of puts with `ignore_value`, which write the current value again.
+fn collect_kept_keys(request: &TxnRequest, keys: &mut Vec<Bytes>) {
+    for op in request.success.iter().chain(&request.failure) {
+        match &op.request {
+            Some(OpRequest::RequestPut(put)) if put.ignore_value => keys.push(put.key.clone()),
+            Some(OpRequest::RequestTxn(nested)) => collect_kept_keys(nested, keys),
+            _ => {}
+        }
+    }
+}
+
+fn reads_only(request: &TxnRequest) -> bool {
+    let range = |op: &RequestOp| matches!(op.request, Some(OpRequest::RequestRange(_)));
+    request.success.iter().chain(&request.failure).all(range)
+}
+
+/// Whether the response may contain more than the values of a few keys.
+fn reads_ranges(request: &TxnRequest) -> bool {
+    request.success.iter().chain(&request.failure).any(|op| match &op.request {
+        Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
+        Some(OpRequest::RequestDeleteRange(delete)) => delete.prev_kv && !delete.range_end.is_empty(),
+        Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
+        _ => false,
+    })
+}

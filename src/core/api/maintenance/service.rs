@@ -1,0 +1,185 @@
+//! The methods of the Maintenance service.
+
+use std::time::Duration;
+
+use quorate_proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo, DowngradeRequest,
+    DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
+    SnapshotRequest, StatusRequest, StatusResponse, alarm_request::AlarmAction, maintenance_server,
+};
+use tonic::{Request, Response, Status};
+
+use super::{downgrade::downgrade, snapshot};
+use crate::{
+    api::grpc::{
+        audited,
+        blocking::run_blocking,
+        credentials::accept_request,
+        error::{ApiError, read_result, unexpected_reply},
+    },
+    clock::now,
+    limits,
+    security::audit::Change,
+    server::ServerHandle,
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::AuthStore,
+    mvcc::{hash_kv, hash_state},
+};
+
+/// Interval of the checks whether a transfer of leadership is complete.
+const TRANSFER_POLL: Duration = Duration::from_millis(10);
+
+/// Serves `etcdserverpb.Maintenance`.
+#[derive(Clone)]
+pub(crate) struct MaintenanceService {
+    server: ServerHandle,
+}
+
+impl MaintenanceService {
+    pub(crate) fn new(server: ServerHandle) -> Self {
+        Self { server }
+    }
+}
+
+/// Transfers leadership to `target`, and waits until it is the leader.
+async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), Status> {
+    if server.node.status().leader != server.identity.member_id {
+        return Err(ApiError::NotLeader.into());
+    }
+    let is_voter = server.state.members.read().get(target).is_some_and(|member| !member.is_learner);
+    if !is_voter {
+        return Err(ApiError::BadLeaderTransferee.into());
+    }
+    let deadline = now() + server.limits.request_timeout;
+    server.node.transfer_leader(target);
+    while server.node.status().leader != target {
+        if now() >= deadline {
+            return Err(ApiError::TimeoutLeaderTransfer.into());
+        }
+        tokio::time::sleep(TRANSFER_POLL).await;
+    }
+    Ok(())
+}
+
+#[tonic::async_trait]
+impl maintenance_server::Maintenance for MaintenanceService {
+    async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
+        let (credentials, mut request) = accept_request(&self.server, request)?;
+        // An unknown type becomes `NONE`. Members use such numbers for their internal alarms, which
+        // clients must not change.
+        request.set_alarm(request.alarm());
+        if AlarmAction::try_from(request.action).is_err() {
+            return Err(ApiError::UnknownAlarmAction.into());
+        }
+        let may_ask = if request.action() == AlarmAction::Get { AuthStore::check_authenticated } else { AuthStore::check_root };
+        let command = Command::Alarm(request);
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, &credentials, change, credentials.authorize(&self.server, may_ask)).await?;
+        match audited::propose(&self.server, &credentials, caller, command).await? {
+            Reply::Alarms { revision, raised } => {
+                let alarms = raised
+                    .into_iter()
+                    .filter_map(|(kind, member_id)| Some(AlarmMember { member_id, alarm: kind.public_type()?.into() }));
+                Ok(Response::new(AlarmResponse { header: self.server.header_at(revision), alarms: alarms.collect() }))
+            }
+            reply => Err(unexpected_reply(&reply)),
+        }
+    }
+
+    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let (credentials, StatusRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_user(&self.server).await?;
+        let node = self.server.node.status();
+        let sizes = self.server.flush.disk_sizes();
+        let mut errors = Vec::new();
+        if node.leader == 0 {
+            errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
+        }
+        for (kind, member) in self.server.state.alarms.read().public() {
+            errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
+        }
+        let own = self.server.identity.member_id;
+        let is_learner = self.server.state.members.read().get(own).is_some_and(|member| member.is_learner);
+        let target = self.server.state.members.read().downgrade().map(str::to_owned);
+        Ok(Response::new(StatusResponse {
+            header: self.server.header_at(0),
+            version: limits::SERVER_VERSION.into(),
+            db_size: sizes.allocated.cast_signed(),
+            leader: node.leader,
+            raft_index: node.committed,
+            raft_term: node.term,
+            raft_applied_index: self.server.progress.index(),
+            errors,
+            db_size_in_use: sizes.in_use.cast_signed(),
+            is_learner,
+            storage_version: limits::CLUSTER_VERSION.into(),
+            db_size_quota: self.server.limits.quota_bytes,
+            downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
+        }))
+    }
+
+    async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
+        let (credentials, DefragmentRequest {}) = accept_request(&self.server, request)?;
+        let change = || Change::plain("defragment");
+        let server = self.server.clone();
+        let defragmenting = async move { server.flush.defragment().await.map_err(Status::internal) };
+        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), defragmenting).await?;
+        Ok(Response::new(DefragmentResponse { header: None }))
+    }
+
+    async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
+        let (credentials, HashRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let server = self.server.clone();
+        let hash = run_blocking(move || {
+            let _timer = server.metrics.hash_duration.start_timer();
+            read_result(&server, hash_state(&server.state.store))
+        })
+        .await?;
+        Ok(Response::new(HashResponse { header: self.server.header_at(0), hash }))
+    }
+
+    async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
+        let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let server = self.server.clone();
+        if let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await {
+            let header = server.header_at(0);
+            return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: revision }));
+        }
+        let hash = run_blocking(move || {
+            let _timer = server.metrics.hash_rev_duration.start_timer();
+            read_result(&server, hash_kv(&server.state.store, revision))
+        })
+        .await?;
+        Ok(Response::new(HashKvResponse {
+            header: self.server.header_at(hash.current_revision),
+            hash: hash.hash,
+            compact_revision: hash.compact_revision,
+            hash_revision: hash.revision,
+        }))
+    }
+
+    type SnapshotStream = snapshot::Messages;
+
+    async fn snapshot(&self, request: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
+        let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        Ok(Response::new(snapshot::send_snapshot(&self.server).await?))
+    }
+
+    async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Result<Response<MoveLeaderResponse>, Status> {
+        let (credentials, MoveLeaderRequest { target_id: target }) = accept_request(&self.server, request)?;
+        let change = || Change::of("move leader", format!("{target:x}"));
+        let transfer = transfer_leadership(self.server.clone(), target);
+        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), transfer).await?;
+        Ok(Response::new(MoveLeaderResponse { header: None }))
+    }
+
+    async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        Ok(Response::new(downgrade(&self.server, &credentials, request).await?))
+    }
+}

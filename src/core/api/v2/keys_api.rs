@@ -1,0 +1,34 @@
+//! [`KeysApi`]: what the requests of the HTTP keys API share, and its background jobs.
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use super::{expiry, feed::Feed, stats::Stats};
+use crate::{listener::unfinished_requests::UnfinishedRequests, server::ServerHandle};
+
+/// Serves the paths below `/v2/`.
+pub(crate) struct KeysApi {
+    pub(super) server: ServerHandle,
+    pub(super) unfinished: Arc<UnfinishedRequests>,
+    pub(super) stop: CancellationToken,
+    pub(super) feed: Arc<Feed>,
+    pub(super) stats: Stats,
+}
+
+impl KeysApi {
+    pub(crate) fn new(server: ServerHandle, unfinished: Arc<UnfinishedRequests>, stop: CancellationToken) -> Arc<Self> {
+        let (feed, stats) = (Feed::new(server.clone()), Stats::new(server.clock.unix_millis()));
+        Arc::new(Self { server, unfinished, stop, feed, stats })
+    }
+
+    /// Runs the background jobs until the member stops. They are needed even if this member does not
+    /// serve the API: as the leader it expires the nodes that were written through other members.
+    pub(crate) async fn run(self: Arc<Self>) {
+        tokio::select! {
+            () = self.stop.cancelled() => {}
+            () = expiry::run(&self.server, &self.stats) => {}
+            () = self.stats.follow_leaders(&self.server) => {}
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Opens watch streams and serves the requests on them: create, cancel and progress.
+
+use std::{
+    convert::Infallible,
+    future::{Ready, ready},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{
+    WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
+};
+use tokio::time::{Interval, MissedTickBehavior, interval_at};
+use tonic::{
+    Code, Request, Response, Status, Streaming,
+    body::Body,
+    codegen::StdError,
+    server::{Grpc, StreamingService},
+};
+
+use super::{codec::WatchCodec, message::WatchMessage, responses::ResponseStream};
+use crate::{
+    api::grpc::{
+        credentials::{RequestCredentials, requires_leader},
+        error::ApiError,
+    },
+    clock,
+    server::{
+        ServerHandle,
+        watch::watch_loop::{WatchHandle, WatchRequests},
+    },
+    watch::{Filters, Rejection, WatchSpec},
+};
+
+/// Serves `etcdserverpb.Watch`.
+#[derive(Clone)]
+pub(crate) struct WatchService {
+    pub server: ServerHandle,
+    pub hub: WatchHandle,
+    /// Interval between progress notifications, for watchers that requested them. Each stream adds
+    /// up to 10 %.
+    pub progress_interval: Duration,
+}
+
+impl WatchService {
+    /// Serves one call.
+    pub(crate) async fn serve<B>(self, request: http::Request<B>) -> Result<http::Response<Body>, Infallible>
+    where
+        B: http_body::Body<Error: Into<StdError> + Send> + Send + 'static,
+    {
+        if request.uri().path() != "/etcdserverpb.Watch/Watch" {
+            return Ok(Status::unimplemented("").into_http());
+        }
+        let mut grpc = Grpc::new(WatchCodec).max_decoding_message_size(self.server.limits.message_bytes_max());
+        Ok(grpc.streaming(self, request).await)
+    }
+}
+
+impl StreamingService<WatchRequest> for WatchService {
+    type Response = WatchMessage;
+    type ResponseStream = ResponseStream;
+    type Future = Ready<Result<Response<ResponseStream>, Status>>;
+
+    /// Opens a stream in the hub, and starts the task for its requests.
+    fn call(&mut self, request: Request<Streaming<WatchRequest>>) -> Self::Future {
+        let (metadata, extensions, incoming) = request.into_parts();
+        if requires_leader(metadata.as_ref()) && self.server.node.status().leader == 0 {
+            return ready(Err(ApiError::NoLeader.into()));
+        }
+        let credentials = RequestCredentials::of_stream(metadata.as_ref(), &extensions);
+        let usage = credentials.usage().cloned();
+        let (hub, responses) = self.hub.open_stream();
+        let task = tokio::spawn(serve_requests(self.server.clone(), credentials, incoming, hub, self.progress_interval));
+        ready(Ok(Response::new(ResponseStream::new(self.server.clone(), responses, task.abort_handle(), usage))))
+    }
+}
+
+/// Passes the requests of a stream to the hub in order, until the stream breaks. Progress
+/// notifications continue after the client has stopped sending.
+async fn serve_requests(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    mut incoming: Streaming<WatchRequest>,
+    hub: WatchRequests,
+    progress_interval: Duration,
+) {
+    let mut progress = ticks(jittered(progress_interval));
+    let (mut client_sends, mut wants_progress) = (true, false);
+    loop {
+        let message = tokio::select! {
+            message = incoming.message(), if client_sends => message,
+            _ = progress.tick() => {
+                if wants_progress {
+                    hub.tick().await;
+                }
+                continue;
+            }
+        };
+        let request = match message {
+            Ok(Some(WatchRequest { request_union })) => request_union,
+            Ok(None) => {
+                client_sends = false;
+                continue;
+            }
+            Err(status) => return hub.end(status),
+        };
+        match request {
+            Some(RequestUnion::CreateRequest(create)) => match check_permission(&server, &credentials, &create).await {
+                Ok(()) => {
+                    wants_progress |= create.progress_notify;
+                    hub.create(spec(create)).await;
+                }
+                Err(rejection) => hub.reject(rejection).await,
+            },
+            Some(RequestUnion::CancelRequest(cancel)) => hub.cancel(cancel.watch_id).await,
+            Some(RequestUnion::ProgressRequest(_)) => hub.progress().await,
+            None => {}
+        }
+    }
+}
+
+/// Checks that the caller may read the watched keys. Done once, when the watcher is created.
+///
+/// As in etcd, `range_end` is checked as it is in the request, where a zero byte means all keys
+/// from `key` on. A negative start revision is not checked here: the hub refuses it with its
+/// own error.
+async fn check_permission(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    create: &WatchCreateRequest,
+) -> Result<(), Rejection> {
+    if create.start_revision < 0 {
+        return Ok(());
+    }
+    let key = if create.key.is_empty() { Bytes::from_static(&[0]) } else { create.key.clone() };
+    let verdict = credentials.check_watch(server, &key, &create.range_end).await;
+    verdict.map_err(|status| {
+        let code = match status.code() {
+            Code::Unauthenticated => "Unauthenticated",
+            Code::InvalidArgument => "InvalidArgument",
+            _ => return Rejection::Denied("rpc error: code = PermissionDenied desc = etcdserver: permission denied".into()),
+        };
+        Rejection::Denied(format!("rpc error: code = {code} desc = {}", status.message()))
+    })
+}
+
+/// Converts a request for the watch hub. Unknown filters are ignored.
+pub fn spec(create: WatchCreateRequest) -> WatchSpec {
+    let filters = Filters {
+        no_put: create.filters.contains(&(FilterType::Noput as i32)),
+        no_delete: create.filters.contains(&(FilterType::Nodelete as i32)),
+    };
+    // Copy the keys: they are slices of the request, which would otherwise stay in memory as long
+    // as the watcher.
+    let copy = |bytes: Bytes| Bytes::copy_from_slice(&bytes);
+    WatchSpec {
+        key: copy(create.key),
+        range_end: copy(create.range_end),
+        start_revision: create.start_revision,
+        watch_id: create.watch_id,
+        prev_kv: create.prev_kv,
+        filters,
+        fragment: create.fragment,
+        progress_notify: create.progress_notify,
+    }
+}
+
+fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval_at((clock::now() + period).into(), period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
+/// Adds up to 10 %, so that streams that were opened together do not all tick together.
+#[expect(clippy::disallowed_methods, reason = "when a stream ticks is no part of the state")]
+fn jittered(period: Duration) -> Duration {
+    period + period.mul_f64(rand::random_range(0.0..0.1))
+}

@@ -1,0 +1,27 @@
+//! [`Unavailable`]: the error of a request that got no verdict.
+
+/// Why a request has no verdict from the cluster. Unless it was never proposed, the write may have
+/// happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unavailable {
+    #[error("request is too large")]
+    TooLarge,
+    #[error("too many requests")]
+    TooManyRequests,
+    /// A large response waited for memory that is used by responses which clients have not read.
+    #[error("no memory for a large response until clients have read earlier ones")]
+    UnreadResponses,
+    #[error("leader changed")]
+    LeaderChanged,
+    #[error("no leader")]
+    NoLeader,
+    /// The request was never proposed, so nothing has changed.
+    #[error("server stopped")]
+    Stopped,
+    #[error("server stopped while the request was in progress; it may have been applied")]
+    StoppedInProgress,
+    #[error("request timed out")]
+    Timeout,
+    #[error("request timed out, possibly due to previous leader failure")]
+    TimeoutLeaderFail,
+}
