@@ -19,7 +19,7 @@ use crate::common::{
 
 const SILENT_CONNECTIONS: usize = 1200;
 
-/// GHSA-3wh4-j44w-pg92: the revocation list applies to all ports.
+/// The revocation list applies to all ports.
 #[tokio::test]
 async fn revoked_certificate_is_refused_on_separate_ports() {
     let kit = Kit::new();

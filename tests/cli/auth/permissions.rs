@@ -1,4 +1,4 @@
-//! Security bugs that etcd has had. Each test is named after the CVE, advisory or pull request.
+//! Permissions in special cases, and passwords that must not reach the disk.
 
 use std::{fs, path::Path};
 
@@ -31,7 +31,7 @@ async fn first_watch_response(clients: &mut Clients, token: &str, key: &str, ran
 
 /// A watch needs the permission to read its whole range.
 #[tokio::test]
-async fn ghsa_xg4h_6gfc_h4m8_open_ended_watch_needs_permission_for_its_range() {
+async fn open_ended_watch_needs_permission_for_its_range() {
     let cluster = cluster(1, &[], &[(Type::Read, "k", "")]).await;
     let mut clients = cluster.clients().await;
     let alice = log_in(&mut clients, "alice").await;
@@ -57,7 +57,7 @@ fn nested_txn(depth: usize, op: Op) -> TxnRequest {
 }
 
 #[tokio::test]
-async fn cve_2026_33343_nested_transactions_are_checked() {
+async fn nested_transactions_are_checked() {
     let cluster = cluster(1, &[], &[(Type::Readwrite, "a", "b")]).await;
     let mut clients = cluster.clients().await;
     let alice = log_in(&mut clients, "alice").await;
@@ -70,7 +70,7 @@ async fn cve_2026_33343_nested_transactions_are_checked() {
 }
 
 #[tokio::test]
-async fn pr_21680_nested_put_with_prev_kv_needs_read_permission() {
+async fn nested_put_with_prev_kv_needs_read_permission() {
     let cluster = cluster(1, &[], &[(Type::Write, "w", "")]).await;
     let mut clients = cluster.clients().await;
     let alice = log_in(&mut clients, "alice").await;
@@ -82,7 +82,7 @@ async fn pr_21680_nested_put_with_prev_kv_needs_read_permission() {
 }
 
 #[tokio::test]
-async fn pr_21688_nested_put_with_lease_needs_permission_for_its_keys() {
+async fn nested_put_with_lease_needs_permission_for_its_keys() {
     let cluster = cluster(1, &[], &[(Type::Readwrite, "a", "b")]).await;
     let mut clients = cluster.clients().await;
     let (root, alice) = (log_in(&mut clients, "root").await, log_in(&mut clients, "alice").await);
@@ -97,7 +97,7 @@ async fn pr_21688_nested_put_with_lease_needs_permission_for_its_keys() {
 }
 
 #[tokio::test]
-async fn cve_2026_33413_maintenance_and_lease_calls_need_a_user() {
+async fn maintenance_and_lease_calls_need_a_user() {
     let cluster = cluster(1, &[], &[]).await;
     let Clients { mut kv, mut lease, mut maintenance, cluster: mut members, .. } = cluster.clients().await;
     assert_eq!(refused(members.member_list(MemberListRequest { linearizable: false }).await), NO_USER);
@@ -140,9 +140,8 @@ async fn bearer_prefix_is_accepted() {
     }
 }
 
-/// CVE-2021-28235 and PR 11943: etcd wrote passwords to its request log and to the Raft log.
 #[tokio::test]
-async fn cve_2021_28235_passwords_and_tokens_are_not_written_to_disk() {
+async fn passwords_and_tokens_are_not_written_to_disk() {
     let cluster = cluster(1, &["--log-level=debug"], &[]).await;
     let mut clients = cluster.clients().await;
     let root = log_in(&mut clients, "root").await;
@@ -169,7 +168,7 @@ fn read_all_files(dir: &Path) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn pr_15619_empty_permission_range_is_refused() {
+async fn empty_permission_range_is_refused() {
     let cluster = cluster(1, &[], &[]).await;
     let mut clients = cluster.clients().await;
     let root = log_in(&mut clients, "root").await;
@@ -179,10 +178,8 @@ async fn pr_15619_empty_permission_range_is_refused() {
     }
 }
 
-/// PR 14648, PR 13205 and issue 14571: in etcd, a member that had received a snapshot used outdated
-/// permissions, or accepted no token.
 #[tokio::test]
-async fn pr_14648_snapshot_contains_users_and_permissions() {
+async fn snapshot_contains_users_and_permissions() {
     let flags = ["--bcrypt-cost=4", "--snapshot-catchup-entries=10", "--snapshot-count=10"];
     let mut cluster = Cluster::stable(3, &flags).await;
     let stopped = (cluster.leader().await + 1) % 3;
@@ -214,7 +211,7 @@ async fn pr_14648_snapshot_contains_users_and_permissions() {
 }
 
 #[tokio::test]
-async fn pr_20874_forwarded_promotion_keeps_its_callers_permissions() {
+async fn forwarded_promotion_keeps_its_callers_permissions() {
     let cluster = Cluster::stable(3, &["--bcrypt-cost=4"]).await;
     enable(&mut cluster.clients().await, &[]).await;
     let root = log_in(&mut cluster.clients().await, "root").await;
