@@ -1,7 +1,4 @@
-//! The one binary of Quorate. Everything that it does is a command in [`cmd`].
-
-#[path = "../cmd/mod.rs"]
-mod cmd;
+//! The one binary of Quorate. Everything that it does is a command of the library.
 
 use std::process::ExitCode;
 
@@ -9,5 +6,5 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    cmd::run(std::env::args_os())
+    quorate::run(std::env::args_os())
 }
