@@ -3,7 +3,8 @@
 use std::io::{self, BufRead, IsTerminal, Write};
 
 /// Shows `prompt` and reads a line without echo. If standard input is no terminal, the line is read
-/// from there and the prompt goes to standard output, as in etcdctl.
+/// from there and the prompt goes to standard output, as in etcdctl. At a terminal, control
+/// characters such as Tab are not part of the password.
 ///
 /// # Errors
 /// There is no terminal, or it cannot be read.

@@ -310,7 +310,7 @@ async fn state(clients: &mut Clients, root: &str) -> (u32, u64) {
 
 /// The code and text with which a call reports an access error.
 fn expected_error(path: &str, text: &str) -> (Code, String) {
-    // `Observe` returns the same text for every error. Source: etcd.
+    // `Observe` returns the same text for every error.
     let text = if path.ends_with("/Observe") { OBSERVE_CLOSED } else { text };
     let code = match text {
         _ if is_coordination(path) => Code::Unknown,

@@ -60,8 +60,9 @@ impl Usage {
 async fn expensive_requests_do_not_block_other_clients() {
     let only = env::var("QUORATE_TEST_EXPENSIVE").ok();
     let (keys, ops) = if only.is_some() { (100_000, 74_000) } else { (4_000, 6_000) };
-    // The longest election timeout lets requests wait for 105 s. The tokens outlast the test.
-    let flags = ["--election-timeout=50000", "--auth-token-ttl=86400"];
+    // The longest election timeout lets requests wait for 105 s. The run with the largest requests,
+    // which is meant for a release build, keeps the default of 7 s. The tokens outlast the test.
+    let flags = [if only.is_some() { "--election-timeout=1000" } else { "--election-timeout=50000" }, "--auth-token-ttl=86400"];
     let cluster = auth::cluster(1, &flags, &[(Type::Readwrite, "\0", "\0")]).await;
     let member = &cluster.members[0];
     let mut clients = cluster.clients().await;

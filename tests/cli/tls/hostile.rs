@@ -1,5 +1,4 @@
-//! Clients that must be rejected or must not block others. Bugs of etcd are named by their
-//! advisory.
+//! Clients that must be rejected or must not block others.
 
 use std::{io::ErrorKind, time::Instant};
 

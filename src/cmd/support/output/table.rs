@@ -183,6 +183,10 @@ fn wrap(text: &str, width: usize) -> Vec<&str> {
 
 /// The position of the first character that does not fit. It is never the first character.
 fn first_beyond(line: &str, width: usize) -> Option<usize> {
+    // Joined characters, as in some emoji, are narrower together than one by one.
+    if line.len() <= width.saturating_mul(16) && measure_text_width(line) <= width {
+        return None;
+    }
     let mut used = 0;
     line.char_indices().find_map(|(at, c)| {
         used += if c.is_ascii() { 1 } else { measure_text_width(c.encode_utf8(&mut [0; 4])) };
@@ -194,6 +198,12 @@ fn first_beyond(line: &str, width: usize) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::cmd::support::output::samples::*;
+
+    #[test]
+    fn joined_characters_fit_the_width_of_their_cell() {
+        let name = "a\u{1f468}\u{200d}\u{1f469}\u{200d}\u{1f467}b";
+        assert_eq!(wrap(name, measure_text_width(name)), [name]);
+    }
 
     #[test]
     fn titles_are_centred_and_cells_are_on_the_right() {

@@ -37,9 +37,10 @@ tokio::task_local! {
 /// Wraps the handler of a write, so that a request that it refuses is logged too.
 pub(crate) fn audited<Q, A, F>(
     handler: impl Fn(ServerHandle, RequestCredentials, Q) -> F,
-    describe: impl Fn(&Q) -> Change,
+    describe: fn(&Q) -> Change,
 ) -> impl Fn(ServerHandle, RequestCredentials, Q) -> Either<F, BoxFuture<'static, Result<A, Status>>>
 where
+    Q: Clone + Send + 'static,
     A: Send + 'static,
     F: Future<Output = Result<A, Status>> + Send + 'static,
 {
@@ -47,11 +48,12 @@ where
         if server.auth.audit().is_none() {
             return Either::Left(handler(server, credentials, request));
         }
-        let change = describe(&request);
-        let handling = handler(server.clone(), credentials.clone(), request);
+        // The copy shares its keys and values. A description would copy the keys while the write waits.
+        let handling = handler(server.clone(), credentials.clone(), request.clone());
         Either::Right(Box::pin(HAS_PROPOSED.scope(Cell::new(false), async move {
             let result = handling.await;
             if let (Err(refused), false) = (&result, HAS_PROPOSED.with(Cell::get)) {
+                let change = describe(&request);
                 record_refusal(&server, &credentials, &change, refused).await;
             }
             result

@@ -1,5 +1,8 @@
 //! Metrics of the process, read from the kernel at each scrape.
 
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
 use prometheus::{Counter, core::Collector, proto::MetricFamily};
 use rustix::{
     process::{Resource, getrlimit},
@@ -12,17 +15,24 @@ const SECOND_NAMES: [(&str, &str); 2] = [("process_open_fds", "os_fd_used"), ("p
 
 /// Returns the current metrics of this process. Outside Linux, there is only the CPU time.
 pub(super) fn process_metrics() -> Vec<MetricFamily> {
-    let mut families = cpu_seconds().collect();
+    static KNOWN: Mutex<BTreeMap<String, MetricFamily>> = Mutex::new(BTreeMap::new());
+    let mut known = KNOWN.lock();
     #[cfg(target_os = "linux")]
-    for family in prometheus::process_collector::ProcessCollector::for_self().collect() {
+    update(&mut known, prometheus::process_collector::ProcessCollector::for_self().collect());
+    known.values().cloned().chain(cpu_seconds().collect()).collect()
+}
+
+/// Takes the gauges that were read. While no file descriptor is free, the library omits them or
+/// reports 0, and the last values stay.
+fn update(known: &mut BTreeMap<String, MetricFamily>, read: Vec<MetricFamily>) {
+    for family in read.into_iter().filter(|family| family.get_metric().iter().any(|one| one.get_gauge().get_value() > 0.0)) {
         if let Some((_, second_name)) = SECOND_NAMES.iter().find(|(name, _)| *name == family.get_name()) {
             let mut copy = family.clone();
             copy.set_name((*second_name).to_owned());
-            families.push(copy);
+            known.insert((*second_name).to_owned(), copy);
         }
-        families.extend((family.get_name() != CPU_SECONDS).then_some(family));
+        known.insert(family.get_name().to_owned(), family);
     }
-    families
 }
 
 /// Returns the CPU time. The library counts whole seconds, which is too coarse for `quorate bench`.
@@ -36,4 +46,27 @@ fn cpu_seconds() -> Counter {
 /// Returns the largest number of file descriptors that this process may open.
 pub(crate) fn fd_limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus::IntGauge;
+
+    use super::*;
+
+    #[test]
+    fn values_that_cannot_be_read_keep_their_last_value() {
+        let limit = |value| {
+            let gauge = IntGauge::new("process_max_fds", "limit").unwrap();
+            gauge.set(value);
+            gauge.collect()
+        };
+        let mut known = BTreeMap::new();
+        for read in [limit(10), limit(30), limit(0), Vec::new()] {
+            update(&mut known, read);
+        }
+        let values: Vec<_> =
+            known.values().map(|family| (family.get_name(), family.get_metric()[0].get_gauge().get_value())).collect();
+        assert_eq!(values, [("os_fd_limit", 30.0), ("process_max_fds", 30.0)]);
+    }
 }
