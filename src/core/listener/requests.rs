@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::{FutureExt, future};
 use http::{HeaderMap, Request, Response, header::CONTENT_TYPE};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{Either, Full};
@@ -66,7 +67,7 @@ where
 {
     pub(crate) async fn handle(
         self: Arc<Self>,
-        mut request: Request<Incoming>,
+        request: Request<Incoming>,
         new_call: NewCalls,
     ) -> Result<Response<CountedBody<GB>>, Infallible> {
         drop(new_call);
@@ -80,6 +81,15 @@ where
                 _call: None,
             }));
         };
+        let response = self.route(request).await;
+        Ok(response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: Some(call) }))
+    }
+
+    /// Passes a request to the gRPC services or the HTTP endpoints.
+    ///
+    /// This is no async function, because its future would keep a copy of the request. The future
+    /// of each request is moved several times, so its size matters.
+    fn route(&self, mut request: Request<Incoming>) -> impl Future<Output = Response<Either<ResponseBody<GB>, HttpBody>>> {
         if let Some(certificate) = &self.certificate {
             request.extensions_mut().insert(certificate.clone());
         }
@@ -89,17 +99,15 @@ where
             Serves::Http => false,
         };
         request.extensions_mut().insert(Arc::clone(&self.connection));
-        let response = if to_grpc {
+        if to_grpc {
             let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request.map(Either::Left));
-            response.await?.map(Either::Left)
-        } else if let Some(refused) = self.refuse_host(&request) {
-            refused.map(Either::Left).map(Either::Right)
-        } else {
-            let http = self.http.lock().clone();
-            // The future is large. It is boxed, so that it does not enlarge that of gRPC requests.
-            Box::pin(http.handle(request)).await.map(Either::Right)
+            return response.map(|response| response.map(Either::Left)).left_future();
+        }
+        let response = match self.refuse_host(&request) {
+            Some(refused) => future::ready(refused.map(Either::Left)).boxed(),
+            None => self.http.lock().clone().handle(request).boxed(),
         };
-        Ok(response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: Some(call) }))
+        response.map(|response| response.map(Either::Right)).right_future()
     }
 
     /// Checks the host name of a plain HTTP request. With TLS, the certificate ensures it.
@@ -115,12 +123,12 @@ fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-pub(crate) async fn call_grpc<G, GB>(
+pub(crate) fn call_grpc<G, GB>(
     grpc: &Mutex<G>,
     metrics: &Metrics,
     limits: &ConnectionLimits,
     request: Request<CallBody>,
-) -> Result<Response<ResponseBody<GB>>, Infallible>
+) -> impl Future<Output = Response<ResponseBody<GB>>>
 where
     G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible>,
 {
@@ -129,9 +137,12 @@ where
     let (parts, body) = request.into_parts();
     let body = RequestBody::new(body, &parts.headers, counted.as_ref(), metrics, &limits.unfinished);
     let response = grpc.lock().call(Request::from_parts(parts, body));
-    let (parts, body) = stages.record(response).await?.into_parts();
-    let body = ResponseBody::new(body, &parts.headers, counted, metrics);
-    Ok(Response::from_parts(parts, body))
+    stages.record(response).map(move |response| {
+        let Ok(response) = response;
+        let (parts, body) = response.into_parts();
+        let body = ResponseBody::new(body, &parts.headers, counted, metrics);
+        Response::from_parts(parts, body)
+    })
 }
 
 /// Body of a response. Counts its parts until the client has read them.

@@ -53,13 +53,13 @@ where
     A: UnaryResponse + 'static,
     F: Future<Output = Result<A, Status>> + Send + 'static,
 {
+    let (http::request::Parts { headers, extensions, .. }, body) = request.into_parts();
     Box::pin(async move {
-        let (head, body) = request.into_parts();
         let answer = async {
-            check_metadata(&server, &head.headers)?;
-            let request = read_message(&head.headers, body, server.limits.message_bytes_max(), inline_max).await?;
+            check_metadata(&server, &headers)?;
+            let request = read_message(&headers, body, server.limits.message_bytes_max(), inline_max).await?;
             Stage::Check.begin();
-            let credentials = RequestCredentials::of(&server, &head.headers, &head.extensions);
+            let credentials = RequestCredentials::of(&server, &headers, &extensions);
             handler(server, credentials, request).await
         };
         Ok(respond(answer.await).map(GrpcBody::Unary))

@@ -1,6 +1,6 @@
 //! [`JsonGateway`]: turns an HTTP request into a call of a gRPC service, and its response into JSON.
 
-use std::{convert::Infallible, future::poll_fn, sync::Arc};
+use std::{future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
 use http::{
@@ -181,9 +181,7 @@ impl JsonGateway {
         if let Some(connection) = connection {
             request.extensions_mut().insert(Arc::clone(connection));
         }
-        let response: Result<_, Infallible> = call_grpc(grpc, metrics, limits, request).await;
-        let Ok(response) = response;
-        response
+        call_grpc(grpc, metrics, limits, request).await
     }
 }
 
