@@ -79,6 +79,7 @@ pub(crate) struct Args {
     dest_insecure_transport: bool,
 
     /// User at the destination, with or without the password: name[:password]
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
     #[arg(long, value_name = "NAME")]
     dest_user: Option<String>,
 

@@ -24,6 +24,7 @@ pub(crate) enum Verb {
     #[command(override_usage = "quorate user add <user name or user:password> [options]")]
     Add {
         /// Name, with or without the password: name[:password]
+        #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
         #[arg(value_name = "USER", num_args = 0..)]
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input

@@ -79,6 +79,7 @@ pub(crate) struct Shared {
     #[arg(long, global = true)]
     pub insecure_skip_tls_verify: bool,
     /// User to log in as: name[:password]; a missing password is asked for
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub user: String,
     /// Password of the user

@@ -134,7 +134,7 @@ mod tests {
         for r#type in 2..=18 {
             let is_valid = |term| check(&wire::Message { r#type, term, ..wire::Message::default() }, 7, 9, NOW).is_ok();
             let is_forwarded = [2, 15].contains(&r#type);
-            assert_eq!((is_valid(0), is_valid(7)), (is_forwarded, !is_forwarded), "kind {}", r#type);
+            assert_eq!((is_valid(0), is_valid(7)), (is_forwarded, !is_forwarded), "kind {type}");
         }
     }
 

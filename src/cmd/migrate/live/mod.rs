@@ -75,6 +75,7 @@ pub(crate) struct Args {
     temp_dir: Option<PathBuf>,
 
     /// User of the source with the role root: name[:password]; also for the new cluster, unless --user is given
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     from_user: String,
 

@@ -103,6 +103,7 @@ pub(crate) struct Global {
     pub auth_jwt_token: String,
 
     /// User to authenticate as, with or without the password: name[:password]
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub user: String,
 
