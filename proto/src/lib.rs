@@ -12,6 +12,8 @@
     reason = "generated code"
 )]
 
+mod unary;
+
 /// Keys, values and events.
 pub mod mvccpb {
     tonic::include_proto!("mvccpb");
