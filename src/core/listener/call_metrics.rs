@@ -287,7 +287,8 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for RequestBody<
 /// The body of a response. Counts messages while they are sent.
 pub(crate) struct ResponseBody<B> {
     inner: B,
-    counting: Option<(Call, MessageMetrics)>,
+    /// In a box, because a response is moved many times.
+    counting: Option<Box<(Call, MessageMetrics)>>,
 }
 
 impl<B> ResponseBody<B> {
@@ -299,7 +300,7 @@ impl<B> ResponseBody<B> {
                 call.end(code);
             }
             let counters = call.counters(metrics, Direction::Sent);
-            (call, MessageMetrics::new(counters))
+            Box::new((call, MessageMetrics::new(counters)))
         });
         Self { inner, counting }
     }
@@ -311,7 +312,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(cx));
-        if let (Some(Ok(frame)), Some((call, tally))) = (&frame, &mut self.counting) {
+        if let (Some(Ok(frame)), Some((call, tally))) = (&frame, self.counting.as_deref_mut()) {
             if let Some(data) = frame.data_ref() {
                 tally.count(data);
             } else if let Some(code) = frame.trailers_ref().and_then(code_in) {

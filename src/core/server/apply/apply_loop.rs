@@ -178,7 +178,7 @@ impl ApplyLoop {
     }
 
     /// Counts the time that an entry took to apply, and logs it if it was too long.
-    fn record_duration(&self, entry: &Committed, operation: &str, succeeded: bool, took: Duration) {
+    fn record_duration(&self, entry: &Committed, operation: &'static str, succeeded: bool, took: Duration) {
         self.metrics.applied(operation, succeeded, took);
         let expected = self.flush.slow_apply();
         if took > expected {

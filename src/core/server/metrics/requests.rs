@@ -5,11 +5,12 @@
 //! nothing.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
+use prometheus::{Histogram, IntCounter};
 
 use super::table::Metrics;
 use crate::clock;
@@ -118,11 +119,13 @@ impl RequestTimer<'_> {
 
 impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
-        let histogram = match self.kind {
-            Some(kind) => self.metrics.request_duration.with_label_values(&[kind, label(self.succeeded)]),
-            None => self.metrics.range_duration.with_label_values(&[label(self.succeeded)]),
+        let Self { metrics, kind, start, succeeded } = *self;
+        let find = || match kind {
+            Some(kind) => metrics.request_duration.with_label_values(&[kind, label(succeeded)]),
+            None => metrics.range_duration.with_label_values(&[label(succeeded)]),
         };
-        histogram.observe(self.start.elapsed().as_secs_f64());
+        let seconds = start.elapsed().as_secs_f64();
+        metrics.request_series.durations.update((succeeded, kind), find, |histogram| histogram.observe(seconds));
     }
 }
 
@@ -139,8 +142,9 @@ impl Metrics {
     }
 
     /// Records the time that an operation took to apply.
-    pub fn applied(&self, operation: &str, succeeded: bool, took: Duration) {
-        self.apply_duration.with_label_values(&["v3", operation, label(succeeded)]).observe(took.as_secs_f64());
+    pub fn applied(&self, operation: &'static str, succeeded: bool, took: Duration) {
+        let find = || self.apply_duration.with_label_values(&["v3", operation, label(succeeded)]);
+        self.request_series.applies.update((succeeded, operation), find, |histogram| histogram.observe(took.as_secs_f64()));
     }
 
     /// Counts a call by the API version that its client reports.
@@ -148,7 +152,37 @@ impl Metrics {
         // Other texts are not used as labels, or a client could create any number of series.
         let is_version = |text: &&str| matches!(text.as_bytes(), [b'3', b'.', b'0'..=b'9'] | [b'3', b'.', b'1', b'0'..=b'9']);
         let version = version.filter(is_version).unwrap_or("unknown");
-        self.client_requests.with_label_values(&[if is_unary { "unary" } else { "stream" }, version]).inc();
+        let find = || self.client_requests.with_label_values(&[if is_unary { "unary" } else { "stream" }, version]);
+        // The length and the last character tell all these versions apart.
+        self.request_series.clients.update((is_unary, version.len(), version.bytes().last()), find, IntCounter::inc);
+    }
+}
+
+/// The series that each request updates.
+#[derive(Default)]
+pub(super) struct RequestSeries {
+    durations: KnownSeries<(bool, Option<&'static str>), Histogram>,
+    applies: KnownSeries<(bool, &'static str), Histogram>,
+    clients: KnownSeries<(bool, usize, Option<u8>), IntCounter>,
+}
+
+/// The first 32 series of a metric that were used, by a key that stands for their labels. A lookup
+/// by labels would hash them and take a lock that all threads share.
+struct KnownSeries<K, M>([OnceLock<(K, M)>; 32]);
+
+impl<K, M> Default for KnownSeries<K, M> {
+    fn default() -> Self {
+        Self([const { OnceLock::new() }; 32])
+    }
+}
+
+impl<K: Copy + PartialEq, M> KnownSeries<K, M> {
+    /// Passes the series of `key` to `update`. `find` looks it up by its labels if it is not known.
+    fn update(&self, key: K, find: impl Fn() -> M, update: impl FnOnce(&M)) {
+        match self.0.iter().map(|slot| slot.get_or_init(|| (key, find()))).find(|(known, _)| *known == key) {
+            Some((_, series)) => update(series),
+            None => update(&find()),
+        }
     }
 }
 

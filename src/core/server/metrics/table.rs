@@ -12,6 +12,7 @@ use super::{
     activity::Activity,
     grpc::{GrpcMethod, GrpcMetrics},
     process::process_metrics,
+    requests::RequestSeries,
 };
 use crate::config::ServerConfig;
 
@@ -45,6 +46,7 @@ macro_rules! metrics {
             pub grpc: GrpcMetrics,
             /// Counts requests for `quorate top`.
             pub activity: Activity,
+            pub(super) request_series: RequestSeries,
             /// The directories of the data and of the log.
             directories: OnceLock<Vec<PathBuf>>,
             registry: Registry,
@@ -60,7 +62,7 @@ macro_rules! metrics {
                 $(let $field = metrics!(@make $kind $name, $help $(, $argument)*);
                 registry.register(Box::new($field.clone())).expect("names in the table are unique");)*
                 let grpc = GrpcMetrics::new(&registry, methods, extensive);
-                let metrics = Self { $($field,)* grpc, activity: Activity::default(), directories: OnceLock::new(), registry, rendering: Mutex::new(()) };
+                let metrics = Self { $($field,)* grpc, activity: Activity::default(), request_series: RequestSeries::default(), directories: OnceLock::new(), registry, rendering: Mutex::new(()) };
                 metrics.seed();
                 metrics
             }
