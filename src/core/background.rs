@@ -1,7 +1,9 @@
-//! Background threads: low-priority threads for long-running work.
+//! Background work: tasks, and low-priority threads for long-running work.
 
 use std::{io, thread};
 
+use futures_util::FutureExt;
+use tokio::task::JoinHandle;
 use tracing::debug;
 
 /// Niceness of background threads. Such a thread gets about a fifth of the CPU time of a busy
@@ -11,6 +13,12 @@ use tracing::debug;
 /// the CPU time. With an even smaller share, a snapshot would take so long that the log entries
 /// after it are discarded meanwhile.
 const NICENESS: i32 = 7;
+
+/// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
+/// compiled again for each of them.
+pub(crate) fn spawn_task<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    tokio::spawn(work.boxed())
+}
 
 /// Runs `work` on a new low-priority thread.
 pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {

@@ -22,7 +22,10 @@ use super::{
         traits::SnapshotSource,
     },
 };
-use crate::security::tls::{ClientTls, connect::Connector};
+use crate::{
+    background::spawn_task,
+    security::tls::{ClientTls, connect::Connector},
+};
 
 /// The connection of a damaged member to a healthy one.
 pub(crate) struct RepairClient {
@@ -80,7 +83,7 @@ pub(super) fn send_rows(source: Arc<dyn SnapshotSource>) -> Result<ReceiverStrea
     static SENDING: Semaphore = Semaphore::const_new(1);
     let turn = SENDING.try_acquire().map_err(|_| Status::unavailable("another repair is in progress"))?;
     let (chunks, stream) = mpsc::channel(CHUNKS_QUEUED_MAX);
-    tokio::spawn(async move {
+    spawn_task(async move {
         if let Err(reason) = read_rows(&*source, &chunks).await {
             tracing::warn!(reason, "failed to send a snapshot for a repair");
         }

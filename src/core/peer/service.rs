@@ -47,7 +47,7 @@ use super::{
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::{clock, limits::PEER_VERSION};
+use crate::{background::spawn_task, clock, limits::PEER_VERSION};
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;
@@ -181,7 +181,7 @@ impl Peer for PeerService {
         let (answers, answered) = mpsc::channel(SNAPSHOT_REPORTS_QUEUED_MAX);
         let (inbound, slot) = (Arc::clone(&self.inbound), Arc::clone(&self.slot));
         let (ids, stopping) = (self.ids, self.stopping.clone());
-        tokio::spawn(async move {
+        spawn_task(async move {
             let received = tokio::select! {
                 received = receive::receive(&inbound, &slot, (ids, from), request.into_inner(), &answers) => received,
                 () = stopped(stopping) => Err(Status::unavailable("this member is stopping")),

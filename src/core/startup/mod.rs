@@ -29,6 +29,7 @@ mod upkeep;
 
 use std::{num::NonZero, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use tokio::{
     runtime::{Builder, Runtime},
     sync::watch,
@@ -136,18 +137,18 @@ fn serve(
     member_tls.report_to(&metrics);
     let member = RunningMember::start(config, new_member, stop, &metrics, peers.handle(), &member_tls)?;
     let server = member.server().clone();
-    clients.spawn(run_background_jobs(server.clone()));
-    clients.spawn(memory::return_free_memory());
+    clients.spawn(run_background_jobs(server.clone()).boxed());
+    clients.spawn(memory::return_free_memory().boxed());
     if is_restart {
-        clients.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())));
+        clients.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed());
     }
     if let Some(mode) = config.auto_compaction {
-        clients.spawn(run_auto_compaction(server.clone(), mode));
+        clients.spawn(run_auto_compaction(server.clone(), mode).boxed());
     }
     let (opened, is_open) = watch::channel(false);
     let monitoring = Monitoring { metrics, traces, set_log_level: hooks.set_log_level };
     let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), clients, peers);
-    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready));
+    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready).boxed());
 
     clients.block_on(stop.cancelled());
     let ended = shut_down(member, serving, clients);

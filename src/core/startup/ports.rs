@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use quorate_proto::{
     etcdserverpb::{
         auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
@@ -130,7 +131,7 @@ impl BoundPorts {
         let facts = Arc::new(ServerHealth::new(member.server().clone(), member.watch().clone(), ready.clone()));
         let connections = ConnectionLimits::new(config, Arc::clone(&member.server().response_budget), client_memory_bytes())
             .with_traces(config, traces.clone());
-        clients.spawn(connections.enforce_limits());
+        clients.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
             gateway: None,
@@ -147,7 +148,7 @@ impl BoundPorts {
         }
         http.gateway = config.json_gateway.then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
         let keys = KeysApi::new(member.server().clone(), Arc::clone(&connections.unfinished), stop.clone());
-        clients.spawn(Arc::clone(&keys).run());
+        clients.spawn(Arc::clone(&keys).run().boxed());
         http.keys = config.http_keys.then_some(keys);
         http.log_level = Some(LogLevelService { server: member.server().clone(), set_level: Arc::clone(set_log_level) });
         for (listener, serves) in self.clients {

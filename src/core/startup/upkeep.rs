@@ -5,6 +5,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use super::error::ServeError;
 use crate::{
+    background::spawn_task,
     config::ServerConfig,
     peer::Outbox,
     server::{
@@ -57,16 +58,16 @@ pub(crate) async fn start(
     if let Some(interval) = config.hash_check_interval {
         // The comparison runs twice per interval, so that a difference is found within one
         // interval.
-        tokio::spawn(comparison.clone().run_incremental(interval / 2));
+        spawn_task(comparison.clone().run_incremental(interval / 2));
     }
     if !config.corrupt_check_interval.is_zero() {
-        tokio::spawn(comparison.run_full(config.corrupt_check_interval));
+        spawn_task(comparison.run_full(config.corrupt_check_interval));
     }
     if config.auto_disarm_nospace {
-        tokio::spawn(run_nospace_recovery(server.clone()));
+        spawn_task(run_nospace_recovery(server.clone()));
     }
-    tokio::spawn(run_space_warnings(server.clone()));
-    tokio::spawn(follow_cluster(config.data_dir.clone(), server.clone(), saved));
+    spawn_task(run_space_warnings(server.clone()));
+    spawn_task(follow_cluster(config.data_dir.clone(), server.clone(), saved));
     Ok(())
 }
 

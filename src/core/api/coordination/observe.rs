@@ -15,7 +15,7 @@ use super::{
     local_client::{CallerClient, WatchEnd},
     queue_entry::Queue,
 };
-use crate::{api::grpc::error::ApiError, watch::Filters};
+use crate::{api::grpc::error::ApiError, background::spawn_task, watch::Filters};
 
 /// Responses that are queued for a slow client. Such a client delays only its own stream.
 const LEADERS_AHEAD: usize = 1;
@@ -51,7 +51,7 @@ fn restart_or_end(end: WatchEnd) -> Result<(), End> {
 /// next read.
 pub(crate) fn leaders(client: CallerClient, queue: Queue) -> impl Stream<Item = Result<LeaderResponse, Status>> + Send {
     let (sender, stream) = mpsc::channel(LEADERS_AHEAD);
-    tokio::spawn(async move {
+    spawn_task(async move {
         let end = tokio::select! {
             () = sender.closed() => End::Disconnected,
             end = follow(&client, &queue, &sender) => end,

@@ -1,5 +1,6 @@
 //! Calls that have to clean up if the client disconnects before it has the response.
 
+use crate::background::spawn_task;
 use tokio::sync::oneshot;
 use tonic::Status;
 
@@ -31,7 +32,7 @@ where
     Fut: Future<Output = ()> + Send + 'static,
 {
     let (sender, answer) = oneshot::channel();
-    tokio::spawn(work(Responder(sender)));
+    spawn_task(work(Responder(sender)));
     answer.await.unwrap_or_else(|_| Err(Status::internal("quorate: the call ended without an answer")))
 }
 

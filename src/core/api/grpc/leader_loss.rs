@@ -20,7 +20,7 @@ use tokio::{
 use tonic::{Status, body::Body};
 
 use super::{error::ApiError, unary::GrpcBody};
-use crate::clock;
+use crate::{background::spawn_task, clock};
 
 /// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/interceptor.go`.
@@ -35,7 +35,7 @@ impl LeaderLoss {
     /// are dropped.
     pub(crate) fn watch(has_leader: impl Fn() -> bool + Send + 'static, election_timeout: Duration) -> Self {
         let (losses, seen) = watch::channel(0);
-        tokio::spawn(async move {
+        spawn_task(async move {
             let mut polls = interval_at((clock::now() + election_timeout).into(), election_timeout);
             polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
             let mut leaderless = 0;

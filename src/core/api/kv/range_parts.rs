@@ -17,6 +17,7 @@ use tonic::Status;
 
 use crate::{
     api::grpc::{blocking::run_blocking, error::read_fault},
+    background::spawn_task,
     listener::connections::{ConnectionUsage, UnreadCharge},
     server::{PinnedRecords, ServerHandle},
 };
@@ -47,7 +48,7 @@ impl RangeParts {
     /// the connection with this `usage`.
     pub(crate) fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
         let (sender, parts) = mpsc::channel(1);
-        tokio::spawn(send_parts(server, usage.cloned(), records, bytes, sender));
+        spawn_task(send_parts(server, usage.cloned(), records, bytes, sender));
         Self { bytes_left: bytes, parts }
     }
 

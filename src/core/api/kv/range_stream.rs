@@ -28,6 +28,7 @@ use crate::{
         error::ApiError,
         reads::{admit_long_read, read_at},
     },
+    background::spawn_task,
     listener::connections::UnreadCharge,
     server::ServerHandle,
 };
@@ -78,7 +79,7 @@ async fn range_stream(server: ServerHandle, request: Request<RangeRequest>) -> R
     };
     let caller = credentials.authorize(&server, check).await?;
     let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
-    tokio::spawn(async move {
+    spawn_task(async move {
         let sending = async {
             send_all(&server, &credentials, auth_revision, Progress::begin(&server, &request)?, &chunks).await?;
             // As in etcd 3.7, a token with a future auth revision is refused only after all chunks.

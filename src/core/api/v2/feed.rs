@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     api::grpc::{blocking::run_blocking, reads::read_at},
+    background::spawn_task,
     server::ServerHandle,
 };
 use quorate_state::{
@@ -88,7 +89,7 @@ impl Feed {
         table.next_number += 1;
         table.subscribers.insert(key.clone(), Subscriber { queue, notified: began_at.max(from - 1) });
         if !std::mem::replace(&mut table.is_running, true) {
-            tokio::spawn(Arc::clone(self).run(began_at + 1));
+            spawn_task(Arc::clone(self).run(began_at + 1));
         }
         Subscription { began_at, revisions, feed: Arc::clone(self), key }
     }

@@ -24,6 +24,7 @@ use crate::{
         credentials::{RequestCredentials, requires_leader},
         error::ApiError,
     },
+    background::spawn_task,
     clock,
     server::{
         ServerHandle,
@@ -70,7 +71,7 @@ impl StreamingService<WatchRequest> for WatchService {
         let credentials = RequestCredentials::of_stream(metadata.as_ref(), &extensions);
         let usage = credentials.usage().cloned();
         let (hub, responses) = self.hub.open_stream();
-        let task = tokio::spawn(serve_requests(self.server.clone(), credentials, incoming, hub, self.progress_interval));
+        let task = spawn_task(serve_requests(self.server.clone(), credentials, incoming, hub, self.progress_interval));
         ready(Ok(Response::new(ResponseStream::new(self.server.clone(), responses, task.abort_handle(), usage))))
     }
 }

@@ -151,7 +151,7 @@ impl SlotGuard {
         let (slot, number, keep_for) = (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
         // Holds no strong reference. So when the member stops, the snapshot is dropped with the
         // service.
-        tokio::spawn(async move {
+        background::spawn_task(async move {
             tokio::time::sleep(keep_for).await;
             if let Some(slot) = Weak::upgrade(&slot) {
                 slot.expire(number);
