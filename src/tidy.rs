@@ -351,7 +351,7 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
     let root = root();
     let mut reached = BTreeMap::new();
     let mut open = [
-        "src/lib.rs",
+        "src/cmd/mod.rs",
         "src/core/lib.rs",
         "src/core/raft/lib.rs",
         "src/core/state/lib.rs",

@@ -1,10 +1,18 @@
-//! The one binary of Quorate. Everything that it does is a command of the library.
+//! The one binary of Quorate, a replicated key-value store with the etcd v3 API.
+//!
+//! Everything that it does is a command in [`cmd`]. The server is in the crate [`quorate_core`].
+//!
+//! The commands are no library, because cargo would compile all tests in `tests/` again after each
+//! change of a library.
 
 use std::process::ExitCode;
+
+#[path = "../cmd/mod.rs"]
+mod cmd;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    quorate::run(std::env::args_os())
+    cmd::run(std::env::args_os())
 }

@@ -185,7 +185,7 @@ const TOOLS: [&str; 7] = ["serve", "gateway", "grpc-proxy", "bench", "recover", 
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
 /// Runs a command line; the first argument is the program's name.
-pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
+pub(crate) fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let mut args = args.collect::<Vec<_>>().into_iter();
     let program = args.next().unwrap_or_default();
     let program = Path::new(&program).file_name().and_then(OsStr::to_str).unwrap_or_default().to_owned();
