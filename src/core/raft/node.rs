@@ -275,9 +275,6 @@ impl Node {
         if self.raw.raft.prs().get(message.from).is_some() {
             self.last_contact.record(message.from);
         }
-        if message.r#type == MessageType::MsgAppendResponse as i32 {
-            self.probes.clear(message.from);
-        }
         let (own_term, last_index) = (self.raw.raft.term, self.raw.raft.raft_log.last_index());
         let plausible = message_checks::check(&message, own_term, last_index, self.unix_millis);
         if plausible.is_ok() {
@@ -318,6 +315,7 @@ impl Node {
         if stands && !self.may_campaign() {
             return;
         }
+        self.drop_obsolete_probes(&message);
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
         }

@@ -15,6 +15,9 @@ use crate::memory_log::MemoryLog;
 
 const SNAPSHOT_KIND: i32 = 7;
 const PROPOSE_KIND: i32 = 2;
+const APPEND_KIND: i32 = 3;
+const APPEND_RESPONSE_KIND: i32 = 4;
+const HEARTBEAT_RESPONSE_KIND: i32 = 9;
 
 /// A member's state machine: the applied entries and the configuration.
 #[derive(Clone, Debug, Default)]
@@ -388,6 +391,68 @@ fn read_responses_from_before_a_restart_are_ignored() {
         cluster.step();
     }
     assert_eq!(cluster.reads_answered, 0);
+}
+
+/// A leader that has sent three large entries to a follower, and has received no response yet.
+struct Replication {
+    leader: Node,
+    /// A heartbeat response of the follower.
+    heartbeat: wire::Message,
+    /// The index before the three entries.
+    matched: u64,
+}
+
+impl Replication {
+    fn new() -> Self {
+        let mut cluster = Cluster::new(2, 5);
+        let id = cluster.elect();
+        let mut leader = cluster.members[id as usize - 1].node.take().unwrap();
+        let Status { term, last_index: matched, .. } = leader.status();
+        leader.propose(&vec![Bytes::from(vec![7; 100_000]); 3]).unwrap();
+        let heartbeat = wire::Message { r#type: HEARTBEAT_RESPONSE_KIND, from: 3 - id, to: id, term, ..Default::default() };
+        let mut replication = Self { leader, heartbeat, matched };
+        assert_eq!(replication.turn([]), [1, 2, 3]);
+        replication
+    }
+
+    /// The follower's acknowledgement of the entries up to this one.
+    fn acknowledgement(&self, entry: u64) -> wire::Message {
+        wire::Message { r#type: APPEND_RESPONSE_KIND, index: self.matched + entry, ..self.heartbeat.clone() }
+    }
+
+    /// The follower's rejection of an append that starts after this entry.
+    fn rejection(&self, entry: u64) -> wire::Message {
+        wire::Message { reject: true, reject_hint: self.matched, ..self.acknowledgement(entry) }
+    }
+
+    /// Passes messages to the leader, and returns which of the three entries it then sends.
+    fn turn<const N: usize>(&mut self, messages: [wire::Message; N]) -> Vec<u64> {
+        for message in messages {
+            self.leader.step(message);
+        }
+        let sent = std::iter::from_fn(|| self.leader.poll()).flat_map(|effects| effects.send);
+        let entries = sent.filter(|message| message.r#type == APPEND_KIND).flat_map(|message| message.entries);
+        entries.map(|entry| entry.index - self.matched).collect()
+    }
+}
+
+/// Regression: each rejection allowed one more copy of the probe.
+#[test]
+fn rejections_of_earlier_appends_do_not_repeat_a_probe() {
+    let mut replication = Replication::new();
+    assert_eq!(replication.turn([replication.rejection(1)]), [1]);
+    for entry in [2, 3] {
+        assert_eq!(replication.turn([replication.rejection(entry), replication.heartbeat.clone()]), [0; 0]);
+    }
+    assert_eq!(replication.turn([replication.acknowledgement(1)]), [2, 3]);
+}
+
+/// Regression: the heartbeat response caused a probe of the maximum size, which was not removed.
+#[test]
+fn entries_are_sent_once_if_probing_ends_right_after_a_heartbeat_response() {
+    let mut replication = Replication::new();
+    assert_eq!(replication.turn([replication.rejection(1)]), [1]);
+    assert_eq!(replication.turn([replication.heartbeat.clone(), replication.acknowledgement(1)]), [2, 3]);
 }
 
 #[test]

@@ -25,7 +25,7 @@ impl Node {
         messages.retain_mut(|message| {
             let progress = self.raw.raft.prs().get(message.to);
             let is_probed = progress.is_some_and(|progress| progress.state == ProgressState::Probe);
-            if !is_probed || message.get_msg_type() != MessageType::MsgAppend || message.entries.is_empty() {
+            if !is_probed || !carries_log_entries(message) {
                 return true;
             }
             let mut bytes = 0;
@@ -38,6 +38,17 @@ impl Node {
             self.probes.may_send(message.to, (message.term, message.index), election_ticks)
         });
         messages
+    }
+
+    /// Removes the unsent probes to a follower if `response` ends the probing. The `raft` crate then
+    /// sends their entries again, and [`Self::limit_probes`] would no longer see them as probes.
+    pub(super) fn drop_obsolete_probes(&mut self, response: &Message) {
+        let raft = &mut self.raw.raft;
+        let is_accepted = response.get_msg_type() == MessageType::MsgAppendResponse && !response.reject;
+        let ends_probing = |progress: &Progress| progress.state == ProgressState::Probe && response.index > progress.matched;
+        if is_accepted && raft.prs().get(response.from).is_some_and(ends_probing) {
+            raft.msgs.retain(|message| message.to != response.from || !carries_log_entries(message));
+        }
     }
 
     /// Sends entries to followers that need some, up to the limit of one turn.
@@ -89,4 +100,8 @@ impl Node {
         let target = self.transfer_target()?;
         (self.raw.raft.prs().get(target)?.matched >= stalled).then_some(target)
     }
+}
+
+fn carries_log_entries(message: &Message) -> bool {
+    message.get_msg_type() == MessageType::MsgAppend && !message.entries.is_empty()
 }

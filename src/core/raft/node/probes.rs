@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 /// The `raft` crate sends one probe at a time, and repeats it with each heartbeat response. On a
 /// slow connection heartbeats overtake appends, so copies of one probe would fill the connection.
 /// So a probe is repeated after an election timeout, and then after twice as long each time. A
-/// response or a lost connection ends the wait.
+/// lost connection ends the wait. A response does not, because it may be for an earlier append.
+/// The response to the probe itself changes the position, and a new position never waits.
 #[derive(Default)]
 pub(super) struct Probes {
     /// The current time in ticks.
@@ -27,7 +28,7 @@ impl Probes {
         self.now += 1;
     }
 
-    /// Forgets the probe to this member: it has responded, or the connection was lost.
+    /// Forgets the probe to this member, because the connection was lost.
     pub(crate) fn clear(&mut self, member: u64) {
         self.sent.remove(&member);
     }
@@ -49,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_probe_is_repeated_at_growing_intervals_until_a_response() {
+    fn a_probe_is_repeated_at_growing_intervals() {
         let mut probes = Probes::default();
         let mut sent = Vec::new();
         for now in 0..100 {
