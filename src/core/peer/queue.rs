@@ -7,6 +7,9 @@
 //!   takes none.
 //! - While the link has no stream, the *return stream* takes the messages. It runs over a
 //!   connection that the peer made.
+//! - A large backlog waits for the link's next attempt to connect, which usually succeeds. On the
+//!   return stream it would be overtaken by later appends on the link. The follower would reject
+//!   those, and the leader would send the backlog again.
 
 use std::{
     collections::VecDeque,
@@ -20,7 +23,7 @@ use quorate_proto::peer as wire;
 use tokio_stream::Stream;
 
 use super::{
-    limits::{BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX},
+    limits::{BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX},
     message_type::weight,
 };
 
@@ -52,6 +55,8 @@ struct State {
 struct ReturnStream {
     number: u64,
     is_open: bool,
+    /// Whether the link has failed since this stream was opened.
+    link_has_failed: bool,
     taken: bool,
     waker: Option<Waker>,
 }
@@ -144,7 +149,7 @@ impl Queue {
         let (lost, wakers, dropped) = {
             let mut state = self.state.lock();
             state.stream += 1;
-            state.is_linked = false;
+            (state.is_linked, state.return_stream.link_has_failed) = (false, true);
             let dropped = if state.return_stream.is_open { VecDeque::new() } else { state.clear() };
             (
                 std::mem::take(&mut state.taken) || !dropped.is_empty(),
@@ -192,7 +197,7 @@ impl Stream for Outgoing {
         if state.is_closed || newest != self.stream {
             return Poll::Ready(None);
         }
-        if state.waiting.is_empty() || (self.is_return && state.is_linked) {
+        if state.waiting.is_empty() || (self.is_return && state.waits_for_link()) {
             let waker = if self.is_return { &mut state.return_stream.waker } else { &mut state.waker };
             *waker = Some(context.waker().clone());
             return Poll::Pending;
@@ -223,6 +228,11 @@ impl Drop for Outgoing {
 }
 
 impl State {
+    /// Whether the return stream must leave the waiting messages to the link's own stream.
+    fn waits_for_link(&self) -> bool {
+        self.is_linked || (self.bytes > RETURN_BACKLOG_BYTES_MAX && !self.return_stream.link_has_failed)
+    }
+
     /// The waker of the stream that currently takes messages.
     fn current_waker(&mut self) -> &mut Option<Waker> {
         if self.is_linked || !self.return_stream.is_open { &mut self.waker } else { &mut self.return_stream.waker }
@@ -349,6 +359,23 @@ mod tests {
         drop(return_stream);
         assert!(queue.detach());
         assert!(queue.state.lock().waiting.is_empty());
+    }
+
+    #[test]
+    fn large_backlog_waits_for_the_next_attempt_to_connect() {
+        let queue = Arc::new(Queue::new(100, 1 << 20));
+        queue.detach();
+        let mut return_stream = queue.attach_return();
+        queue.push(message(1, RETURN_BACKLOG_BYTES_MAX)).unwrap();
+        assert_eq!(take(&mut return_stream), Poll::Pending, "a failure before the peer connected does not count");
+        assert_eq!(take(&mut queue.attach()), Poll::Ready(Some(vec![1])));
+
+        queue.detach();
+        let mut return_stream = queue.attach_return();
+        queue.push(message(2, RETURN_BACKLOG_BYTES_MAX)).unwrap();
+        assert_eq!(take(&mut return_stream), Poll::Pending);
+        assert!(!queue.detach(), "the failed attempt drops nothing");
+        assert_eq!(take(&mut return_stream), Poll::Ready(Some(vec![2])));
     }
 
     #[test]
