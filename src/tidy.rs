@@ -15,6 +15,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 /// The modules of a crate, from the lowest to the highest. A module may use those before it.
@@ -328,17 +329,18 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the files of the product and of the checkers, without those that only tests contain.
-fn sources() -> Vec<File> {
-    let reached = reached_by_modules();
-    all_files().into_iter().filter(|file| reached.get(&file.name) == Some(&Reach::Always)).collect()
+fn sources() -> impl Iterator<Item = &'static File> {
+    FILES.iter().filter(|file| REACHED.get(&file.name) == Some(&Reach::Always))
 }
 
-/// Returns all Rust files of the project.
-fn all_files() -> Vec<File> {
+/// All Rust files of the project. The tests share them, because reading takes most of the time.
+static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let root = root();
     let folders = ["src", "tests", "proto"].map(|folder| root.join(folder));
     folders.iter().flat_map(|folder| rust_files(folder)).map(|path| File::read(&root, &path)).collect()
-}
+});
+
+static REACHED: LazyLock<BTreeMap<String, Reach>> = LazyLock::new(reached_by_modules);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reach {
@@ -471,19 +473,15 @@ fn each_library_is_named_only_where_allowed() {
 
 #[test]
 fn every_file_is_reached_by_a_module() {
-    let reached = reached_by_modules();
-    let files = rust_files(&root().join("src")).into_iter().map(|path| File::read(&root(), &path).name);
-    assert_none(
-        &files
-            .filter(|name| !name.starts_with("src/bin/") && name != "src/tidy.rs" && !reached.contains_key(name))
-            .collect::<Vec<_>>(),
-    );
+    let names = FILES.iter().map(|file| file.name.clone()).filter(|name| name.starts_with("src/"));
+    let is_root = |name: &str| name.starts_with("src/bin/") || name == "src/tidy.rs";
+    assert_none(&names.filter(|name| !is_root(name) && !REACHED.contains_key(name)).collect::<Vec<_>>());
 }
 
 #[test]
 fn every_file_has_a_head_and_a_limited_length() {
     let mut violations = Vec::new();
-    for file in all_files() {
+    for file in &*FILES {
         let (name, lines) = (&file.name, file.text.lines().count());
         if !file.text.starts_with("//! ") {
             violations.push(format!("{name}: does not begin with what it is about"));
