@@ -26,9 +26,9 @@ async fn is_closed_within(stream: &mut TcpStream, within: Duration) -> bool {
 #[tokio::test]
 async fn connection_without_http2_preface_times_out() {
     let member = Member::start(1).await;
+    let mut silent = Vec::new();
     for words in [&b""[..], &PREFACE[..10], &PREFACE[..PREFACE.len() - 1]] {
-        let mut silent = connect(&member, words).await;
-        assert!(is_closed_within(&mut silent, LIMITS.half_open_timeout + DEADLINE).await, "{} bytes of it", words.len());
+        silent.push((connect(&member, words).await, words.len()));
     }
     // One byte at a time does not extend the timeout.
     let mut slow = connect(&member, b"").await;
@@ -40,6 +40,9 @@ async fn connection_without_http2_preface_times_out() {
         }
     }
     assert!(is_closed_within(&mut slow, DEADLINE).await);
+    for (mut stream, bytes) in silent {
+        assert!(is_closed_within(&mut stream, DEADLINE).await, "{bytes} bytes of it");
+    }
     member.stop().await;
 }
 
