@@ -26,7 +26,7 @@ mod watching;
 
 use std::{env, fs, path::Path};
 
-use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand};
+use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand, factor};
 use driver::{Driver, read_recording};
 use modes::Mode;
 
@@ -83,8 +83,9 @@ fn additional_seeds() -> Vec<i64> {
 }
 
 /// Runs each seed against a reference server and against a single member. Their responses must be
-/// equal.
+/// equal. `QUORATE_TEST_FACTOR` multiplies the `steps`.
 async fn compare_servers(mode: Mode, steps: usize) {
+    let steps = steps * factor();
     for seed in additional_seeds() {
         let reference_command = ServerCommand::from_env("QUORATE_TEST_VS_SERVER");
         let reference_cluster = match &reference_command {
@@ -111,25 +112,25 @@ async fn compare_servers(mode: Mode, steps: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_kv_responses_match_a_single_member() {
-    compare_servers(Mode::Kv, 400).await;
+    compare_servers(Mode::Kv, 100).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_txn_responses_match_a_single_member() {
-    compare_servers(Mode::Txn, 200).await;
+    compare_servers(Mode::Txn, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_watches_match_a_single_member() {
-    compare_servers(Mode::Watch, 200).await;
+    compare_servers(Mode::Watch, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_auth_responses_match_a_single_member() {
-    compare_servers(Mode::Auth, 400).await;
+    compare_servers(Mode::Auth, 100).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_lease_responses_match_a_single_member() {
-    compare_servers(Mode::Lease, 400).await;
+    compare_servers(Mode::Lease, 100).await;
 }

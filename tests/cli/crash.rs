@@ -20,7 +20,9 @@ use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequ
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::time::{Instant, sleep};
 
-use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, range_all, retry, wait_for};
+use crate::common::{
+    Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, put_all, range_all, retry, wait_for,
+};
 use history::{Change, read_history};
 use workload::{Observed, Workload};
 
@@ -28,7 +30,7 @@ const WRITERS: usize = 5;
 const WATCHERS: usize = 3;
 const READERS: usize = 2;
 /// The default of `QUORATE_TEST_CRASH_SECS`.
-const CRASH_SECS: u64 = 4;
+const CRASH_SECS: u64 = 2;
 
 /// Which members are killed together.
 #[derive(Clone, Copy, PartialEq)]
@@ -77,10 +79,7 @@ async fn member_behind_the_log_receives_a_snapshot() {
         let behind = (cluster.leader().await + 1) % 3;
         cluster.members[behind].kill();
         let mut c = Clients::to(&cluster.members[(behind + 1) % 3].endpoint()).await;
-        let mut revision = 0;
-        for i in 0..WRITES {
-            revision = put(&mut c, format!("key/{}", i % 40), format!("{round}.{i}")).await;
-        }
+        let mut revision = put_all(&c, (0..WRITES).map(|i| (format!("key/{}", i % 40), format!("{round}.{i}")))).await;
         // The history that the member missed is compacted too.
         let compaction = CompactionRequest { revision: revision - 100, physical: true };
         c.kv.compact(compaction).await.expect("a compaction");

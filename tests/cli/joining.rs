@@ -14,7 +14,7 @@ use quorate_proto::etcdserverpb::CompactionRequest;
 use tokio::{process::Command, time::timeout};
 
 use self::name_server::{NameServer, Records, local_srv};
-use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, put, wait_for};
+use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, put, put_all, wait_for};
 
 /// Builds a `quorate` client command for these endpoints.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -243,9 +243,7 @@ async fn wait_for_equal_hashes(cluster: &Cluster) {
 async fn cluster_with_added_member(flags: &[&str], puts: usize) -> Cluster {
     let mut cluster = Cluster::start(3, flags).await;
     let mut first = cluster.clients().await;
-    for i in 0..puts {
-        put(&mut first, format!("key{i}"), "value").await;
-    }
+    put_all(&first, (0..puts).map(|i| (format!("key{i}"), "value".into()))).await;
     // A physical compaction waits for a flush, after which the log is cut.
     first.kv.compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
     let mut fourth = add_member(&cluster, "m4", false).await;

@@ -11,6 +11,7 @@
 //! | `QUORATE_TEST_SERVER` | command line of another server with etcd's flags: runs the tests against that server |
 //! | `QUORATE_TEST_DIR` | directory for the files of members, instead of `/dev/shm` |
 //! | `QUORATE_TEST_PORTS` | `LOW-HIGH`: the range of ports to use |
+//! | `QUORATE_TEST_FACTOR` | multiplies the size of random searches and of heavy loads |
 //! | `QUORATE_TEST_SEEDS` | comma-separated seeds of additional conformance runs, besides the recorded ones |
 //! | `QUORATE_TEST_VS_SERVER` | command line of the server to compare with, in those runs and in tests of discovery and locks |
 //! | `QUORATE_TEST_CRASH_SECS` | duration of each crash loop |

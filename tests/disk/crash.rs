@@ -102,6 +102,11 @@ pub fn seeds() -> Option<std::ops::Range<u64>> {
     Some(from.parse().unwrap()..to.parse().unwrap())
 }
 
+/// Returns `QUORATE_TEST_FACTOR`, which multiplies the size of the searches.
+pub fn factor() -> u64 {
+    std::env::var("QUORATE_TEST_FACTOR").map_or(1, |text| text.parse().unwrap())
+}
+
 /// Keeps the image of a failed test in `QUORATE_DISK_KEEP`.
 fn keep(image: &Image) {
     if let Some(dir) = std::env::var_os("QUORATE_DISK_KEEP") {
@@ -155,7 +160,7 @@ fn record_after(seed: u64, steps: usize, act: impl FnOnce(&mut Member) -> Result
 fn power_cut_loses_nothing_that_was_synced() {
     let mut tally = Tally::default();
     let (asked, depth) = match seeds() {
-        None => (0..2, Depth { stride: 5, random_images: 1, nested: 60, levels: 2 }),
+        None => (0..factor(), Depth { stride: 5, random_images: 1, nested: 60, levels: 2 }),
         Some(asked) => (asked, Depth { stride: 1, random_images: 3, nested: 40, levels: 2 }),
     };
     for seed in asked {
@@ -184,7 +189,7 @@ fn first_start_survives_a_power_cut() {
 #[test]
 fn crash_during_defragmentation_leaves_one_intact_state() {
     let mut tally = Tally::default();
-    for seed in seeds().unwrap_or(40..42) {
+    for seed in seeds().unwrap_or(40..40 + factor()) {
         let record = record_after(seed, 60, |member| {
             // Apply entries that are not in the state file yet.
             member.apply(member.model.state.last.index)?;

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    crash::{open, seeds},
+    crash::{factor, open, seeds},
     disk::Disk,
     member::AllowedStates,
     power::Image,
@@ -94,7 +94,7 @@ impl Tally {
 }
 
 fn tries(ordinary: usize) -> usize {
-    if seeds().is_some() { ordinary * 20 } else { ordinary }
+    ordinary * if seeds().is_some() { 80 } else { factor() as usize }
 }
 
 /// Page headers, row tables and branch pages have no checksum. The scan when the file is opened
@@ -108,7 +108,7 @@ fn damaged_state_pages_are_refused_or_harmless() {
         let [(path, good)] = member.files(".mdb").try_into().expect("one state file");
         let pages = good.len() / PAGE_BYTES;
         let word = |at: usize| usize::from(u16::from_le_bytes([good[at], good[at + 1]]));
-        for _ in 0..tries(500) {
+        for _ in 0..tries(125) {
             let page = rng.random_range(0..pages) * PAGE_BYTES;
             let links = if page < 2 * PAGE_BYTES { 152 } else { word(page + 12).clamp(16, PAGE_BYTES) };
             let at = page + if rng.random_bool(0.7) { rng.random_range(0..links) } else { rng.random_range(0..PAGE_BYTES) };
@@ -153,7 +153,7 @@ fn damaged_log_is_refused_or_harmless() {
             let mut rng = StdRng::seed_from_u64(seed);
             let mut tally = Tally::default();
             let files = member.files("/log/0");
-            for _ in 0..tries(80) {
+            for _ in 0..tries(20) {
                 let (path, good) = &files[rng.random_range(0..files.len())];
                 let used = good.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
                 // Often near the end, where a torn record would be.

@@ -19,7 +19,8 @@
 //! - [`repair`] cuts the power during a repair.
 //! - [`damage`] changes files while no member is running.
 //!
-//! `QUORATE_DISK_SEEDS=a..b` selects the seeds and removes the limits of a normal run.
+//! `QUORATE_TEST_FACTOR` multiplies the size of a normal run. `QUORATE_DISK_SEEDS=a..b` selects the
+//! seeds and removes the limits of a normal run.
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]

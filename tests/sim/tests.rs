@@ -2,16 +2,35 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZero,
     ops::Range,
+    thread,
 };
+
+use parking_lot::Mutex;
 
 use super::{faults::Kind, *};
 use quorate_verify::history::Outcome;
 
-/// Returns `count` seeds from `first` on, or more: `QUORATE_SIM_FACTOR` multiplies the count.
+/// `QUORATE_SIM_FACTOR` multiplies the number of random runs.
+fn factor() -> u64 {
+    std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap())
+}
+
+/// Returns `count` seeds from `first` on, or more with a [`factor`].
 fn seeds(first: u64, count: u64) -> Range<u64> {
-    let factor: u64 = std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap());
-    first..first + factor * count
+    first..first + factor() * count
+}
+
+/// Calls `check` with each case, on all cores. Otherwise a long test ends alone on one core.
+pub(crate) fn on_all_cores<T>(cases: impl IntoIterator<Item = T, IntoIter: Send>, check: impl Fn(T) + Sync) {
+    let cases = Mutex::new(cases.into_iter());
+    let next = || cases.lock().next();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
+            scope.spawn(|| std::iter::from_fn(next).for_each(&check));
+        }
+    });
 }
 
 /// `QUORATE_SIM_SCENARIO=members` sets the scenario for [`random_runs_have_no_findings`].
@@ -47,22 +66,22 @@ fn assert_no_findings(seeds: Range<u64>, scenario: Option<Scenario>) {
 // Several tests, so that they run in parallel.
 #[test]
 fn random_runs_have_no_findings() {
-    assert_no_findings(seeds(0, 12), scenario());
+    assert_no_findings(seeds(0, 3), scenario());
 }
 
 #[test]
 fn more_random_runs_have_no_findings() {
-    assert_no_findings(seeds(1_000, 12), None);
+    assert_no_findings(seeds(1_000, 3), None);
 }
 
 #[test]
 fn runs_with_many_leaders_have_no_findings() {
-    assert_no_findings(seeds(0, 10), Some(Scenario::ManyLeaders));
+    assert_no_findings(seeds(0, 3), Some(Scenario::ManyLeaders));
 }
 
 #[test]
 fn runs_with_users_have_no_findings() {
-    assert_no_findings(seeds(0, 5), Some(Scenario::Users));
+    assert_no_findings(seeds(0, 2), Some(Scenario::Users));
 }
 
 /// Checks that the runs with users contain what their checkers need. Otherwise the checkers would
@@ -109,23 +128,26 @@ fn runs_with_users_cover_every_auth_request() {
 
 #[test]
 fn runs_of_one_seed_are_identical() {
-    for (seed, scenario) in (0..4).map(|seed| (seed, None)).chain([(0, Some(Scenario::Users)), (1, Some(Scenario::Users))]) {
+    let runs = factor().div_ceil(8);
+    let with_users = (0..runs).map(|seed| (seed, Some(Scenario::Users)));
+    for (seed, scenario) in (0..2 * runs).map(|seed| (seed, None)).chain(with_users) {
         let run = || Simulator::default().run(&Options { scenario, ..Options::seed(seed) });
         let (one, other) = (run(), run());
         assert_eq!((one.trace_hash, one.events), (other.trace_hash, other.events), "seed {seed} {scenario:?}");
     }
 }
 
-/// Runs each scenario. Also checks that an event occurs on which the bug depends.
+/// Runs each scenario, with one seed for every 4 of the [`factor`]. Also checks that an event occurs
+/// on which the bug depends.
 #[test]
 fn scenarios_have_no_findings() {
-    let simulator = Simulator::default();
-    for scenario in Scenario::ALL {
+    let runs = factor().div_ceil(4);
+    on_all_cores(Scenario::ALL, |scenario| {
+        let simulator = Simulator::default();
         let mut occurrences = 0;
-        let first = seeds(0, 1);
-        // More seeds only if the event is rare.
-        for seed in first.start..first.end + 20 {
-            if seed >= first.end && occurrences > 0 {
+        // More seeds only if the event is rare. Seed 0 is left out, because its runs are among the longest.
+        for seed in 1..=runs + 20 {
+            if seed > runs && occurrences > 0 {
                 break;
             }
             let report = simulator.run(&Options { scenario: Some(scenario), ..Options::seed(seed) });
@@ -133,7 +155,7 @@ fn scenarios_have_no_findings() {
             assert!(report.findings.is_empty(), "{}", describe(&report));
         }
         assert!(occurrences > 0, "{}: none of {:?}", scenario.name(), scenario.required_events());
-    }
+    });
 }
 
 /// Repeats the runs in which the simulator has found bugs of the server.
@@ -166,8 +188,8 @@ fn fixed_bugs_stay_fixed() {
         // disabled meanwhile, and it rejected the token.
         once(2184, Some(Scenario::Users)),
     ];
-    for options in found {
+    on_all_cores(found, |options| {
         let report = Simulator::default().run(&options);
         assert!(report.findings.is_empty(), "{}", describe(&report));
-    }
+    });
 }

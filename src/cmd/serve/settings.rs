@@ -209,7 +209,10 @@ mod tests {
     #[test]
     fn no_arguments_panic() {
         let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n--grpc-keepalive-interval=1h2m\n--\nrest";
-        quorate_testing::mangle::never_panics_on_text(&[good, "--initial-cluster=a=http://b:1,c=unix://d"], |text| {
+        let good = [good.into(), "--initial-cluster=a=http://b:1,c=unix://d".into()];
+        // Each case builds the parser of all flags.
+        quorate_testing::mangle::never_panics_with_cases(200, &good, |bytes| {
+            let text = String::from_utf8_lossy(bytes);
             if let Ok((settings, _)) = read(&text.split('\n').collect::<Vec<_>>()) {
                 assert!(settings.given().all(|(flag, _)| text.contains(flag.name)));
             }

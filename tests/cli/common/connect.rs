@@ -1,5 +1,6 @@
 //! gRPC clients for one member, and the most common requests.
 
+use futures_util::{StreamExt, stream};
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, PutRequest, RangeRequest, RangeResponse, ResponseHeader, StatusRequest, StatusResponse,
     auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
@@ -14,6 +15,8 @@ use super::{retry, wait::wait_for};
 
 /// Larger than any response in the tests.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
+/// Far fewer waiting writes than make a member count as overloaded.
+const PUTS_IN_FLIGHT: usize = 32;
 
 /// Clients for all services of one member, over one connection.
 #[derive(Clone)]
@@ -80,6 +83,13 @@ pub async fn put(clients: &mut Clients, key: impl Into<Vec<u8>>, value: impl Int
     let request = PutRequest { key: key.into().into(), value: value.into().into(), ..Default::default() };
     let answer = clients.kv.put(request).await.expect("a put succeeds").into_inner();
     header_revision(&answer.header)
+}
+
+/// Puts each key with its own request and returns the last revision. Several requests are in
+/// flight, which costs the members much less than one after another.
+pub async fn put_all(clients: &Clients, pairs: impl IntoIterator<Item = (String, String)>) -> i64 {
+    let puts = stream::iter(pairs).map(async |(key, value)| put(&mut clients.clone(), key, value).await);
+    puts.buffer_unordered(PUTS_IN_FLIGHT).fold(0, async |last, revision| revision.max(last)).await
 }
 
 /// Reads all keys at the current revision.

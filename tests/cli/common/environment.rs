@@ -16,6 +16,11 @@ pub fn env_number(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
 }
 
+/// Returns `QUORATE_TEST_FACTOR`, which multiplies the size of random searches and of heavy loads.
+pub fn factor() -> usize {
+    env_number("QUORATE_TEST_FACTOR").map_or(1, |factor| factor as usize)
+}
+
 /// Creates the directory of a cluster, in memory if there is enough of it.
 ///
 /// On a shared disk, the large writes of one test delay the syncs of all others. A killed process

@@ -44,9 +44,9 @@ pub mod tls;
 mod wait;
 
 pub use cluster::{Cluster, LONG_ELECTION_TIMEOUT};
-pub use connect::{Clients, connect, header_revision, put, range_all, wait_until_writable};
-pub use environment::env_number;
+pub use connect::{Clients, connect, header_revision, put, put_all, range_all, wait_until_writable};
+pub use environment::{env_number, factor};
 pub use member::{Member, ServerCommand};
 pub use ports::free_ports;
 pub use store_watch::StoreWatch;
-pub use wait::{DEADLINE, SHORT_TTL_SECS, retry, wait_for, wait_until};
+pub use wait::{DEADLINE, SHORT_TTL_SECS, pause_load, retry, wait_for, wait_until};

@@ -4,12 +4,20 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::factor;
+
 /// The limit of every wait. It only ends a test that hangs.
 pub const DEADLINE: Duration = Duration::from_secs(120);
 /// The TTL of a lease that must outlast a few requests, and that the test then sees expire.
 pub const SHORT_TTL_SECS: i64 = 5;
 const POLL: Duration = Duration::from_millis(10);
 const FIRST_ATTEMPT: Duration = Duration::from_millis(500);
+
+/// Pauses between two requests of a client in the background, which leaves the processor to the
+/// members. A larger [`factor`] makes the load heavier.
+pub async fn pause_load() {
+    sleep(Duration::from_millis(80) / factor() as u32).await;
+}
 
 /// Waits until `condition` holds. Panics with `what` after [`DEADLINE`].
 pub async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {

@@ -75,6 +75,8 @@ pub struct LoadClient {
     pub keys: usize,
     /// Number of operations in one request.
     pub ops: usize,
+    /// Number of watches on one stream.
+    pub watches: usize,
 }
 
 impl LoadClient {
@@ -321,7 +323,7 @@ async fn many_large(client: &mut LoadClient) {
 /// Each watch has its own range, and all of them contain the key.
 async fn watches_of_many_ranges(client: &mut LoadClient) {
     const STREAMS: usize = 4;
-    let count = 3 * client.ops;
+    let count = client.watches;
     let mut streams = Vec::new();
     for stream in 0..STREAMS {
         let create = move |at: usize| {

@@ -25,7 +25,7 @@ use self::{
     cases::{CASES, LoadClient, give_permissions},
     other_client::OtherClient,
 };
-use crate::common::{DEADLINE, Member, auth};
+use crate::common::{DEADLINE, Member, auth, factor};
 
 const MEMORY_BYTES_MAX: u64 = 1 << 30;
 /// Allowed growth of the data file in addition to half of its size, for the data that a case
@@ -59,7 +59,7 @@ impl Usage {
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn expensive_requests_do_not_block_other_clients() {
     let only = env::var("QUORATE_TEST_EXPENSIVE").ok();
-    let (keys, ops) = if only.is_some() { (100_000, 74_000) } else { (4_000, 6_000) };
+    let (keys, ops, watches) = if only.is_some() { (100_000, 74_000, 222_000) } else { (4_000, 6_000, 4_500 * factor()) };
     // The longest election timeout lets requests wait for 105 s. The run with the largest requests,
     // which is meant for a release build, keeps the default of 7 s. The tokens outlast the test.
     let flags = [if only.is_some() { "--election-timeout=1000" } else { "--election-timeout=50000" }, "--auth-token-ttl=86400"];
@@ -70,7 +70,7 @@ async fn expensive_requests_do_not_block_other_clients() {
     give_permissions(&mut clients, permissions).await;
     let (token, bob) = (auth::log_in(&mut clients, "alice").await, auth::log_in(&mut clients, "bob").await);
     let other_client = OtherClient::start(cluster.clients().await, token.clone());
-    let mut client = LoadClient { clients, token, bob, permissions, endpoint: member.endpoint(), keys, ops };
+    let mut client = LoadClient { clients, token, bob, permissions, endpoint: member.endpoint(), keys, ops, watches };
     client.fill("keys/", 0).await;
     for case in CASES.iter().filter(|case| only.as_ref().is_none_or(|only| case.name.contains(only.as_str()))) {
         other_client.slowest().await;

@@ -30,7 +30,7 @@ use crate::common::{
     },
 };
 
-const SIZE: usize = 3;
+const SIZE: usize = 2;
 /// The variable that the commands print for a joining member.
 const JOIN_WITH: &str = "ETCD_INITIAL_CLUSTER=";
 

@@ -23,7 +23,7 @@ use tokio::{task::JoinSet, time::sleep};
 use tonic::Status;
 
 use self::probes::{Probes, UnauthenticatedReader};
-use crate::common::{Clients, Cluster, Member, auth, header_revision, put, wait_until};
+use crate::common::{Clients, Cluster, Member, auth, header_revision, put, put_all, wait_until};
 
 /// Time for which a member stays down or paused while the others continue.
 const OUTAGE: Duration = Duration::from_millis(700);
@@ -111,10 +111,8 @@ async fn responses_are_correct_during_start_and_stop() {
 async fn joining_member_answers_only_with_all_keys() {
     let cluster = Cluster::start(1, &["--snapshot-catchup-entries=10"]).await;
     let mut clients = cluster.clients().await;
-    let acknowledged = Arc::new(AtomicI64::new(1));
-    for number in 0..KEYS {
-        acknowledged.store(put(&mut clients, format!("key/{number:05}"), vec![b'x'; 1000]).await, Ordering::SeqCst);
-    }
+    let revision = put_all(&clients, (0..KEYS).map(|number| (format!("key/{number:05}"), "x".repeat(1000)))).await;
+    let acknowledged = Arc::new(AtomicI64::new(revision));
     let mut joiner = cluster.extra_member("m2");
     let request = MemberAddRequest { peer_ur_ls: vec![joiner.peer_url()], is_learner: false };
     clients.cluster.member_add(request).await.unwrap();

@@ -1,27 +1,22 @@
 //! Replaces every TLS file of one member under load, without a failed request.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use quorate_core::security::tls::ClientTls;
 use quorate_proto::etcdserverpb::PutRequest;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::task::JoinSet;
 
 use crate::common::{
-    Clients, header_revision,
+    Clients, header_revision, pause_load,
     tls::{Authority, Kit, Leaf, dial},
     wait_until,
 };
 
 /// Number of new connections to wait for after each change.
 const CONNECTIONS_EACH: u64 = 10;
-/// Pause between two requests of a client, which leaves the processor to the member.
-const PAUSE: Duration = Duration::from_millis(20);
 
 /// Progress of the load.
 #[derive(Default)]
@@ -45,7 +40,7 @@ async fn reconnect_loop(endpoint: String, tls: Arc<ClientTls>, progress: Arc<Pro
         put(&mut clients).await?;
         progress.connections.fetch_add(1, Ordering::SeqCst);
         progress.requests.fetch_add(1, Ordering::SeqCst);
-        sleep(PAUSE).await;
+        pause_load().await;
     }
     Ok(())
 }
@@ -55,7 +50,7 @@ async fn steady_loop(mut clients: Clients, progress: Arc<Progress>) -> Result<()
     while !progress.stop.load(Ordering::SeqCst) {
         put(&mut clients).await?;
         progress.requests.fetch_add(1, Ordering::SeqCst);
-        sleep(PAUSE).await;
+        pause_load().await;
     }
     Ok(())
 }

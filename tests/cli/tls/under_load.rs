@@ -14,7 +14,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
@@ -23,23 +23,17 @@ use quorate_proto::{
     peer::{ClusterQuery, peer_client::PeerClient},
 };
 use tempfile::TempDir;
-use tokio::{
-    sync::mpsc,
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 use tonic::Streaming;
 
 use crate::common::{
-    Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, put, range_all,
+    Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, pause_load, put, range_all,
     tls::{Authority, Files, Leaf, authority::Issued, dial},
     wait_until,
 };
 
 /// Default number of rounds. Each of four rounds breaks another kind of file.
 const ROUNDS: u64 = 1;
-/// Pause between two requests of a client, which leaves the processor to the members.
-const PAUSE: Duration = Duration::from_millis(20);
 /// Number of new connections to wait for on each port after each change.
 const CONNECTIONS_EACH: u64 = 3;
 const IN_USE: &str = "new TLS files are in use";
@@ -143,7 +137,7 @@ async fn reconnect_loop(at: usize, port: Port, tls: Arc<ClientTls>, progress: Ar
     while !progress.stop.load(SeqCst) {
         port.try_request(&tls).await.map_err(|error| format!("{port:?}: {error}"))?;
         progress.requests.fetch_add(1, SeqCst);
-        sleep(PAUSE).await;
+        pause_load().await;
         progress.connections[at].fetch_add(1, SeqCst);
     }
     Ok(())
@@ -164,7 +158,7 @@ async fn steady_loop(name: String, mut clients: Clients, progress: Arc<Progress>
         let seen = seen.map_err(|status| format!("{name}: {status:?}"))?.ok_or("the watch ended")?;
         assert!(seen.events.iter().any(|event| event.kv.as_ref().is_some_and(|kv| kv.value == value.as_bytes())), "{seen:?}");
         progress.requests.fetch_add(1, SeqCst);
-        sleep(PAUSE).await;
+        pause_load().await;
     }
     Ok(())
 }

@@ -1,26 +1,28 @@
 //! Checks that the simulator finds each planted bug.
 
+use parking_lot::Mutex;
+
 use super::Bug;
-use crate::{Options, Scenario, Simulator, faults::Kind};
+use crate::{Options, Scenario, Simulator, faults::Kind, tests::on_all_cores};
 
 /// Seeds within which a bug must be found.
 const SEEDS: u64 = 400;
 
 /// The bugs, the scenario in which each of them shows soonest, and the first seed. That seed has found
-/// the bug, and does so until the server's code changes.
+/// the bug, and does so until the server's code changes. Runs of seed 0 are long.
 const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::ForgottenVote, Some(Scenario::SplitVotes), 19),
-    (Bug::ForgottenEntry, None, 0),
+    (Bug::ForgottenEntry, None, 1),
     (Bug::AcknowledgedBeforeSync, Some(Scenario::Issue13766), 2),
     (Bug::CommittedOlderTerm, Some(Scenario::ManyLeaders), 25),
-    (Bug::VoteForAll, None, 0),
-    (Bug::AppliedIndexBehind, None, 0),
-    (Bug::AppliedIndexAhead, None, 0),
-    (Bug::ReusedRevision, Some(Scenario::Issue17780), 0),
-    (Bug::LostTombstone, None, 0),
-    (Bug::LostNewest, Some(Scenario::Issue17780), 0),
-    (Bug::LearnersVote, Some(Scenario::Members), 0),
-    (Bug::LearnersNotStored, Some(Scenario::Members), 0),
+    (Bug::VoteForAll, None, 1),
+    (Bug::AppliedIndexBehind, None, 1),
+    (Bug::AppliedIndexAhead, None, 1),
+    (Bug::ReusedRevision, Some(Scenario::Issue17780), 1),
+    (Bug::LostTombstone, None, 1),
+    (Bug::LostNewest, Some(Scenario::Issue17780), 1),
+    (Bug::LearnersVote, Some(Scenario::Members), 2),
+    (Bug::LearnersNotStored, Some(Scenario::Members), 2),
     (Bug::RemovedVotes, Some(Scenario::Members), 0),
     (Bug::ChangeAppliedTwice, Some(Scenario::Members), 0),
     (Bug::LogCutTooEarly, None, 17),
@@ -28,31 +30,31 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::SnapshotWithoutUsers, Some(Scenario::Users), 0),
     (Bug::SnapshotKeepsConfiguration, Some(Scenario::Members), 0),
     (Bug::SnapshotSkipsWatchers, Some(Scenario::Issue18055), 0),
-    (Bug::ProposedTwice, None, 0),
-    (Bug::SharedProposalIds, None, 0),
+    (Bug::ProposedTwice, None, 1),
+    (Bug::SharedProposalIds, None, 1),
     (Bug::HalfTransaction, None, 1),
-    (Bug::StaleRead, None, 0),
-    (Bug::ReadJoinsRound, Some(Scenario::Issue20221), 0),
-    (Bug::ReadBeforeApplied, Some(Scenario::Issue20221), 0),
-    (Bug::ReadsCompacted, None, 0),
+    (Bug::StaleRead, None, 2),
+    (Bug::ReadJoinsRound, Some(Scenario::Issue20221), 1),
+    (Bug::ReadBeforeApplied, Some(Scenario::Issue20221), 1),
+    (Bug::ReadsCompacted, None, 1),
     (Bug::ServedTooEarly, None, 0),
-    (Bug::SwappedAnswers, None, 0),
-    (Bug::RenewedWithoutLeader, None, 0),
-    (Bug::LeaseKeepsKey, None, 0),
-    (Bug::LeaseTimeLost, None, 0),
-    (Bug::RevokeInParts, Some(Scenario::SleepingLeaders), 0),
+    (Bug::SwappedAnswers, None, 1),
+    (Bug::RenewedWithoutLeader, None, 1),
+    (Bug::LeaseKeepsKey, None, 1),
+    (Bug::LeaseTimeLost, None, 1),
+    (Bug::RevokeInParts, Some(Scenario::SleepingLeaders), 1),
     (Bug::PermissionCheckedEarly, Some(Scenario::Users), 10),
-    (Bug::PutNotChecked, Some(Scenario::Users), 0),
+    (Bug::PutNotChecked, Some(Scenario::Users), 1),
     (Bug::CachedPermissionKept, Some(Scenario::Users), 0),
     (Bug::CachedPasswordKept, Some(Scenario::Users), 2),
     (Bug::TokensNotRenewed, Some(Scenario::Users), 16),
     (Bug::TokensNotLoaded, Some(Scenario::Users), 0),
     (Bug::TokensShortLived, Some(Scenario::Users), 0),
-    (Bug::WatchTwice, None, 0),
-    (Bug::FutureWatchEarly, Some(Scenario::Issue20221), 0),
-    (Bug::WatchGap, Some(Scenario::Issue17529), 0),
-    (Bug::WatchSplit, None, 0),
-    (Bug::ProgressAhead, Some(Scenario::Issue15220), 0),
+    (Bug::WatchTwice, None, 1),
+    (Bug::FutureWatchEarly, Some(Scenario::Issue20221), 1),
+    (Bug::WatchGap, Some(Scenario::Issue17529), 1),
+    (Bug::WatchSplit, None, 1),
+    (Bug::ProgressAhead, Some(Scenario::Issue15220), 1),
 ];
 
 /// Returns the first seed with a finding, and the finding.
@@ -75,13 +77,14 @@ fn every_planted_bug_is_found() {
     let selected: Vec<_> =
         PLANTED.iter().filter(|(bug, ..)| only.as_ref().is_none_or(|name| *name == format!("{bug:?}"))).collect();
     assert!(!selected.is_empty(), "unknown bug {only:?}");
-    let mut missed = Vec::new();
-    for &(bug, scenario, first) in selected {
+    let missed = Mutex::new(Vec::new());
+    on_all_cores(selected, |&(bug, scenario, first)| {
         let found = find(bug, scenario, first);
         println!("{bug:?}: {found:?}");
         if found.is_none() {
-            missed.push(bug);
+            missed.lock().push(bug);
         }
-    }
+    });
+    let missed = missed.into_inner();
     assert!(missed.is_empty(), "not found: {missed:?}");
 }

@@ -4,21 +4,24 @@
 //! address. So a proxy cannot identify callers by port. `/proc/net/tcp` names the socket of a
 //! connection, and `/proc/PID/fd` the process that owns the socket.
 
-use std::fs;
+use std::{
+    fs::{self, File},
+    io::{BufRead, BufReader},
+};
 
 /// Returns the index in `pids` of the process that owns the connection from `127.0.0.1:local` to
 /// `127.0.0.1:remote`, or `None` if the connection is closed.
 pub fn owner(local: u16, remote: u16, pids: &[Option<u32>]) -> Option<usize> {
-    let socket = format!("socket:[{}]", inode(&fs::read_to_string("/proc/net/tcp").ok()?, local, remote)?);
+    let socket = format!("socket:[{}]", inode(local, remote)?);
     pids.iter().position(|pid| pid.is_some_and(|pid| holds(pid, &socket)))
 }
 
-fn inode(table: &str, local: u16, remote: u16) -> Option<&str> {
-    let (local, remote) = (format!("0100007F:{local:04X}"), format!("0100007F:{remote:04X}"));
-    table.lines().find_map(|line| {
-        let columns: Vec<&str> = line.split_whitespace().collect();
-        (columns.get(1) == Some(&local.as_str()) && columns.get(2) == Some(&remote.as_str())).then(|| columns.get(9).copied())?
-    })
+/// Reads no further than necessary, because the kernel is slow to list its sockets.
+fn inode(local: u16, remote: u16) -> Option<String> {
+    let addresses = format!(": 0100007F:{local:04X} 0100007F:{remote:04X} ");
+    let table = BufReader::new(File::open("/proc/net/tcp").ok()?);
+    let line = table.lines().map_while(Result::ok).find(|line| line.contains(&addresses))?;
+    line.split_whitespace().nth(9).map(str::to_owned)
 }
 
 fn holds(pid: u32, socket: &str) -> bool {

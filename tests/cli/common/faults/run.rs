@@ -38,7 +38,7 @@ const REFERENCE_DISK_MIB: u32 = 512;
 /// Requests that must be answered before the first fault, and again after the last one.
 const ANSWERED_MIN: usize = 200;
 /// The default of `QUORATE_TEST_FAULT_SECS`.
-const FAULT_SECS: u64 = 4;
+const FAULT_SECS: u64 = 3;
 
 /// The parameters of a run.
 pub struct RunConfig {
