@@ -76,8 +76,9 @@ pub fn check_peer_urls(urls: &[String]) -> Option<Vec<String>> {
 fn host_and_port(text: &str) -> Option<(&str, &str)> {
     let (host, port) = text.rsplit_once(':')?;
     // The `url` crate follows browsers and rejects a host name that ends in a number. etcd accepts
-    // one, such as `etcd.1`.
-    if host.is_empty() || (Host::parse(host).is_err() && Host::parse(&format!("{host}.name")).is_err()) {
+    // one, such as `etcd.1`. It also accepts letters beyond ASCII, for which the crate has no tables here.
+    let ascii = host.replace(|letter: char| !letter.is_ascii(), "x");
+    if host.is_empty() || (Host::parse(&ascii).is_err() && Host::parse(&format!("{ascii}.name")).is_err()) {
         return None;
     }
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
