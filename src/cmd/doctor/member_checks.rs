@@ -42,10 +42,16 @@ fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
     let bytes = |bytes: f64| human_bytes(bytes as u64);
     let (size, in_use) = (status.db_size as f64, status.db_size_in_use as f64);
     let quota = if status.quota == 0 { metrics.value("etcd_server_quota_backend_bytes")? } else { status.quota as f64 };
-    let (share, limit) = if quota > 0.0 { (size / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
+    // Quorate reuses free pages and does not count them. etcd counts its whole file.
+    let is_quorate = metrics.value("quorate_heartbeat_interval_seconds").is_some();
+    let (counted, shrink) = if is_quorate {
+        (in_use, "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.")
+    } else {
+        (size, "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.")
+    };
+    let (share, limit) = if quota > 0.0 { (counted / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
     let free = metrics.value("quorate_disk_available_bytes").filter(|free| *free >= 0.0);
     let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
-    let shrink = "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.";
     let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
         .critical_if(free.is_some_and(|free| free < 256e6), "Free space on the disk now: the member stops when it is full.")
         .critical_if(share >= 0.95, shrink)

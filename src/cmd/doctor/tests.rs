@@ -67,6 +67,19 @@ fn scarce_resources_are_found() {
 }
 
 #[test]
+fn free_pages_count_for_the_space_quota_of_etcd_only() {
+    let quorate = |in_use| {
+        problems(|member| {
+            member.metrics.0 += "\nquorate_heartbeat_interval_seconds 0.1";
+            (member.status.db_size, member.status.db_size_in_use) = (990_000_000, in_use);
+        })
+    };
+    assert_eq!(quorate(20_000), [("space", Note)]);
+    assert_eq!(quorate(960_000_000), [("space", Critical)]);
+    assert_eq!(problems(|member| member.status.db_size = 990_000_000), [("space", Critical)]);
+}
+
+#[test]
 fn latencies_are_compared_with_limits_and_timeouts() {
     assert_eq!(with_metric("etcd_disk_wal_fsync_duration_seconds_sum 50"), [("disk", Warning)]);
     assert_eq!(with_metric("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.128\"} 980"), [("disk", Warning)]);
