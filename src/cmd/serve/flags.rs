@@ -71,7 +71,7 @@ flags! {
         SOCKET_REUSE_ADDRESS: bool = "false", "Set SO_REUSEADDR on listeners", file_key("socket-options.reuse-address"),
             no_effect("listeners always set SO_REUSEADDR");
         ENABLE_GRPC_GATEWAY: bool = "true", "Serve the JSON API under /v3/";
-        ENABLE_V2: bool = "true", "Serve the HTTP keys API under /v2/";
+        ENABLE_V2: bool = "true", "Serve the HTTP keys API under /v2/; off unless given if the program is called etcd or the JSON API is off";
         RAFT_READ_TIMEOUT: Duration = "5s", "Set the read timeout of peer connections", not_in_file(),
             no_effect(PEERS_HAVE_HEARTBEATS);
         RAFT_WRITE_TIMEOUT: Duration = "5s", "Set the write timeout of peer connections", not_in_file(),
@@ -166,7 +166,7 @@ flags! {
         PEER_CRL_FILE: OptionalPath = "", "Refuse the members' certificates that this list revokes", not_in_file();
         SELF_SIGNED_CERT_VALIDITY: u64 = "1", "Set the years that a self-signed certificate is valid";
         CIPHER_SUITES: List = "", "Allow only these TLS cipher suites";
-        CORS: List = "*", "Allow scripts of these web origins; empty or * means all";
+        CORS: List = "*", "Allow scripts of these web origins; empty or * means all, but none for /v2/";
         HOST_WHITELIST: List = "*", "Allow plain HTTP requests for these host names; empty or * means all";
         TLS_MIN_VERSION: String = "TLS1.2", "Set the lowest TLS version", one_of(&["", "TLS1.2", "TLS1.3"]);
         TLS_MAX_VERSION: String = "", "Set the highest TLS version", one_of(&["", "TLS1.2", "TLS1.3"]);

@@ -92,7 +92,11 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     for warning in &warnings {
         tracing::warn!("{warning}");
     }
-    let server = server?;
+    let mut server = server?;
+    if settings.source(flags::ENABLE_V2).is_none() {
+        // An operator who expects etcd, or turns the JSON gateway off, expects no keys at `/v2/`.
+        server.http_keys = program == Program::Quorate && server.json_gateway;
+    }
     tracing::info!(
         "etcd-version" = limits::SERVER_VERSION,
         version = env!("CARGO_PKG_VERSION"),

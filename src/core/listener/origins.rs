@@ -22,6 +22,11 @@ impl AllowedOrigins {
         request.get(ORIGIN).is_none_or(|origin| self.0.is_empty() || self.contains(origin))
     }
 
+    /// Whether a request comes from an origin that is listed by its name, or from no web page.
+    pub(crate) fn allow_by_name(&self, request: &HeaderMap) -> bool {
+        request.get(ORIGIN).is_none_or(|origin| self.contains(origin))
+    }
+
     fn contains(&self, origin: &HeaderValue) -> bool {
         self.0.iter().any(|allowed| allowed.as_bytes() == origin.as_bytes())
     }

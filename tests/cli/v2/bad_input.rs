@@ -8,7 +8,7 @@ use tokio::{io::AsyncWriteExt, net::TcpStream, time::timeout};
 
 use super::{Client, FORM, children, event, summary};
 use crate::common::{
-    Cluster, DEADLINE,
+    Cluster, DEADLINE, ServerCommand,
     http::{read, send},
     put, wait_until,
 };
@@ -68,9 +68,25 @@ async fn many_waits_are_served_and_released() {
 
 #[tokio::test]
 async fn flags_refuse_origins_and_turn_the_api_off() {
-    for (flag, status) in [("--cors=https://a.example", 403), ("--enable-v2=false", 404)] {
-        let cluster = Cluster::start(1, &[flag]).await;
+    for (flags, status) in [
+        (&[][..], 403),
+        (&["--cors=https://a.example"], 403),
+        (&["--cors=https://b.example"], 201),
+        (&["--enable-v2=false"], 404),
+        (&["--enable-grpc-gateway=false"], 404),
+        (&["--enable-grpc-gateway=false", "--enable-v2"], 403),
+    ] {
+        let cluster = Cluster::start(1, flags).await;
         let request = Request::post("/v2/keys/a").header("host", "localhost").header("origin", "https://b.example");
         assert_eq!(send(&cluster.members[0].endpoint(), request.body(Empty::<Bytes>::new()).unwrap()).await.status(), status);
+    }
+}
+
+#[tokio::test]
+async fn api_is_off_under_the_name_etcd_unless_it_is_asked_for() {
+    let etcd = ServerCommand::from_line(concat!(env!("CARGO_BIN_EXE_quorate"), " etcd"));
+    for (flags, status) in [(&[][..], 404), (&["--enable-v2"], 200)] {
+        let cluster = Cluster::start_with(&etcd, 1, flags).await;
+        assert_eq!(Client::of(&cluster.members[0]).send("GET", "/v2/keys/", FORM, "").await.status(), status);
     }
 }

@@ -41,13 +41,17 @@ impl HttpHandler for HttpRouter {
     async fn handle(self, request: Request<Incoming>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let keys = self.keys.filter(|_| KeysApi::serves(request.uri().path()));
+        // Browsers send WebSockets and simple requests without a CORS preflight request.
+        let is_allowed = if keys.is_some() {
+            self.origins.allow_by_name(request.headers())
+        } else {
+            let reaches_data = request.headers().contains_key(UPGRADE) || JsonGateway::serves(request.uri().path());
+            !reaches_data || self.origins.allow(request.headers())
+        };
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
-        } else if (request.headers().contains_key(UPGRADE) || keys.is_some() || JsonGateway::serves(request.uri().path()))
-            && !self.origins.allow(request.headers())
-        {
-            // Browsers send WebSockets and simple requests without a CORS preflight request.
+        } else if !is_allowed {
             failure(StatusCode::FORBIDDEN, "scripts of this web page may not use the server; see --cors")
         } else if let Some(keys) = keys {
             // The future is large. It is boxed, so that it does not enlarge that of other requests.
