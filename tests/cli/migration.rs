@@ -1,6 +1,6 @@
 //! `migrate live` from one quorate cluster to another. The second suite has the tests with etcd.
 
-use quorate_proto::authpb::permission::Type;
+use quorate_proto::{authpb::permission::Type, etcdserverpb::LeaseGrantRequest};
 
 use crate::common::{
     Cluster, auth,
@@ -14,8 +14,22 @@ async fn quorate_moves_to_quorate() {
     let mut theirs = source.clients().await;
     write_randomly(&mut theirs, 2, STEPS / 10).await;
     auth::enable(&mut theirs, &[(Type::Readwrite, "app/", "app0")]).await;
-    run(&source, &target, &["--finish"]);
+    run(&source, &target, &["--finish", "--clients-stopped"]);
     assert_eq!(data(&source).await, data(&target).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn source_with_leases_is_not_switched_while_clients_may_run() {
+    let (source, target) = (Cluster::single().await, Cluster::single().await);
+    let mut theirs = source.clients().await;
+    theirs.lease.lease_grant(LeaseGrantRequest { ttl: 3600, id: 7 }).await.unwrap();
+    let _copying = Copying::start(&source, &target);
+    let refusal = fail(&source, &target, &["--finish"]);
+    assert!(refusal.contains("has leases (1)") && refusal.contains("--clients-stopped"), "{refusal}");
+    put(&mut theirs, "still", "writable").await;
+    let mut ours = target.clients().await;
+    wait_until("the running copy continues", async || range_all(&mut ours).await.unwrap().count == 1).await;
+    run(&source, &target, &["--finish", "--clients-stopped"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -58,6 +58,10 @@ pub(crate) struct Args {
     #[arg(long)]
     finish: bool,
 
+    /// Confirm that all clients of the source are stopped; without it, --finish refuses a source with leases or with the v2 store of etcd
+    #[arg(long)]
+    clients_stopped: bool,
+
     /// Let the source accept writes again after an interrupted --finish
     #[arg(long)]
     abort: bool,
@@ -123,13 +127,17 @@ impl Args {
         if self.abort {
             return abort(&mut copy).await;
         }
+        // This comes before the session begins, because that ends a command that is still copying.
+        if self.finish && !self.clients_stopped && !copy.target.state.open {
+            switch::refuse_locks(&copy).await?;
+        }
         if copy.target.state.open || !copy.target.begin(self.finish).await? {
             return output::line("The migration is complete: the target is open for writes");
         }
         let mut signals = Signals::listen()?;
         if self.finish {
             source_revision(&copy).await?;
-            return switch::finish(&mut copy, self.max_freeze, &mut signals).await;
+            return switch::finish(&mut copy, self.max_freeze, self.clients_stopped, &mut signals).await;
         }
         tokio::select! {
             followed = follow(&mut copy) => followed,

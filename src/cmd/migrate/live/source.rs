@@ -9,7 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_proto::{
     etcdserverpb::{
         AlarmRequest, AlarmType, AuthRoleListRequest, AuthStatusRequest, AuthUserListRequest, LeaseLeasesRequest,
-        LeaseTimeToLiveRequest, RangeRequest, WatchCreateRequest, alarm_request::AlarmAction,
+        LeaseTimeToLiveRequest, RangeRequest, StatusRequest, WatchCreateRequest, alarm_request::AlarmAction,
     },
     migration::Lease,
 };
@@ -23,9 +23,9 @@ use super::{
 use crate::cmd::{
     snapshot::save,
     support::{
-        client::{Client, Connection, Retry, RpcError},
+        client::{Client, Connection, Retry, RpcError, fetch_page},
         context::Context,
-        error::CliError,
+        error::{CliError, Kind},
         rpc_error,
     },
 };
@@ -129,6 +129,26 @@ impl Source {
         let mut leases: BTreeMap<i64, Lease> = found.try_collect().await?;
         leases.retain(|_, lease| lease.granted_secs > 0);
         Ok(leases)
+    }
+
+    /// Describes an endpoint that may serve the v2 store, which etcd had until 3.5.
+    ///
+    /// It does not matter whether the store looks empty: it hides names that begin with `_`, such as
+    /// those of locks, and it stays writable after the switch.
+    pub(crate) async fn v2_store(&self) -> Result<Option<String>, CliError> {
+        let status = self.ask(StatusRequest {}, async |to, request| to.maintenance().status(request).await).await?;
+        if !["3.3.", "3.4.", "3.5."].iter().any(|old| status.version.starts_with(old)) {
+            return Ok(None);
+        }
+        for endpoint in &self.context.global.endpoints {
+            let connector = self.client.connector(endpoint).map_err(|error| CliError::new(Kind::General, error))?;
+            match fetch_page(&connector, "/v2/keys/", self.context.global.command_timeout).await {
+                Ok(_) => return Ok(Some(format!("{endpoint} serves a v2 store, which is neither copied nor frozen"))),
+                Err(error) if error.downcast_ref() == Some(&http::StatusCode::NOT_FOUND) => {}
+                Err(error) => return Ok(Some(format!("{endpoint} may serve a v2 store ({error:#})"))),
+            }
+        }
+        Ok(None)
     }
 
     /// Stops all changes of keys and leases, on all members at the same revision.

@@ -6,10 +6,14 @@
 //! 2. The target gets the last revisions, leases and users. The rest is compared, see [`comparison`](super::comparison).
 //! 3. The target opens, if the session is still the current one.
 //!
+//! A frozen source still renews leases, and etcd still accepts changes of its v2 store. A client
+//! that has not moved would keep its lock, while a client of the target gets the same one. So the
+//! switch is refused if the source has leases or serves v2, unless all clients are stopped.
+//!
 //! To release the source, a new session begins first. The target then refuses step 3 of all
 //! earlier ones, so their freezes can be ended.
 
-use std::time::Duration;
+use std::{collections::HashMap, time::Duration};
 
 use tokio::time::{Instant, timeout};
 
@@ -32,14 +36,19 @@ pub(crate) const STILL_FROZEN: &str = "The source may still refuse writes. Run `
     If the target is lost and no client has written to it, stop it permanently and run `quorate alarm disarm` on the source";
 
 /// Copies everything, and opens the target instead of the source. Gives up if changes would be refused for longer than `limit`.
-pub(crate) async fn finish(copy: &mut Copy, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
+pub(crate) async fn finish(
+    copy: &mut Copy,
+    limit: Duration,
+    clients_stopped: bool,
+    signals: &mut Signals,
+) -> Result<(), CliError> {
     let prepared = tokio::select! {
         prepared = prepare(copy, limit) => prepared,
         () = signals.wait() => Err(interrupted()),
     };
     let mut comparison = prepared?;
     let frozen = Instant::now();
-    let switched = switch(copy, &mut comparison, limit, signals).await;
+    let switched = switch(copy, &mut comparison, limit, clients_stopped, signals).await;
     let refused = frozen.elapsed();
     if let Err(error) = switched {
         note(format_args!("The switch failed; releasing the source"));
@@ -90,11 +99,17 @@ async fn prepare(copy: &mut Copy, limit: Duration) -> Result<DataCheck, CliError
 }
 
 /// Freezes the source, copies the rest, and opens the target.
-async fn switch(copy: &mut Copy, comparison: &mut DataCheck, limit: Duration, signals: &mut Signals) -> Result<(), CliError> {
+async fn switch(
+    copy: &mut Copy,
+    comparison: &mut DataCheck,
+    limit: Duration,
+    clients_stopped: bool,
+    signals: &mut Signals,
+) -> Result<(), CliError> {
     // This request is never cancelled, because it must not take effect after the source is released.
     copy.source.freeze(copy.target.session()).await?;
     tokio::select! {
-        opened = timeout(limit, open_target(copy, comparison)) => opened.unwrap_or_else(|_| {
+        opened = timeout(limit, open_target(copy, comparison, clients_stopped)) => opened.unwrap_or_else(|_| {
             let text = format!("the switch took longer than {limit:?}");
             Err(CliError::new(Kind::General, text).hint("Run the command again, or allow more with --max-freeze"))
         }),
@@ -103,7 +118,11 @@ async fn switch(copy: &mut Copy, comparison: &mut DataCheck, limit: Duration, si
 }
 
 /// Opens the target if it has the same data as the frozen source.
-async fn open_target(copy: &mut Copy, comparison: &mut DataCheck) -> Result<(), CliError> {
+async fn open_target(copy: &mut Copy, comparison: &mut DataCheck, clients_stopped: bool) -> Result<(), CliError> {
+    // A client may have taken a lock since the first check.
+    if !clients_stopped {
+        refuse_locks(copy).await?;
+    }
     let revision = copy.source.revision().await?;
     copy.reach(revision).await?;
     comparison.reach(copy, revision).await?;
@@ -112,6 +131,17 @@ async fn open_target(copy: &mut Copy, comparison: &mut DataCheck) -> Result<(), 
     let leases = comparison.leases(&copy.source).await?;
     copy.target.set_leases(leases).await?;
     copy.target.open(revision).await
+}
+
+/// Fails if the source has anything by which a client may hold a lock.
+pub(super) async fn refuse_locks(copy: &Copy) -> Result<(), CliError> {
+    let found = match copy.source.leases(&HashMap::new()).await?.len() {
+        0 => copy.source.v2_store().await?,
+        count => Some(format!("the source has leases ({count}), which it still renews after the switch")),
+    };
+    let Some(found) = found else { return Ok(()) };
+    Err(CliError::new(Kind::General, format!("{found}; a lock could get a holder in each cluster"))
+        .hint("Stop all clients of the source, then run the command again with --clients-stopped"))
 }
 
 /// Lets the source accept changes again. Returns `false` if the target is open already.

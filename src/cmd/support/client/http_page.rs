@@ -2,7 +2,7 @@
 
 use std::{future::poll_fn, time::Duration};
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow};
 use http::{Request, Response, header::HOST};
 use http_body_util::{BodyExt, Limited};
 use hyper_util::rt::TokioIo;
@@ -17,11 +17,14 @@ const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Fetches a page over a new connection.
 ///
 /// # Errors
-/// No complete and successful response arrives in time.
+/// No complete and successful response arrives in time. The error of an unsuccessful response
+/// contains its [`http::StatusCode`].
 pub(crate) async fn fetch_page(connector: &Connector, path: &str, within: Duration) -> anyhow::Result<Response<String>> {
     let fetching = async {
         let (head, body) = send(connector, path).await?.into_parts();
-        ensure!(head.status.is_success(), "{path}: {}", head.status);
+        if !head.status.is_success() {
+            return Err(anyhow::Error::msg(head.status).context(path.to_owned()));
+        }
         let body = Limited::new(body, PAGE_BYTES_MAX).collect().await.map_err(|error| anyhow!(error))?;
         Ok(Response::from_parts(head, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
     };

@@ -60,7 +60,7 @@ async fn migrate(mut random: StdRng) {
     }
     assert!(copying.try_wait().unwrap().is_none(), "the command gave up");
     for attempt in 0.. {
-        let mut finishing = start(&source, &target, &["--finish"]);
+        let mut finishing = start(&source, &target, &["--finish", "--clients-stopped"]);
         if attempt < DISTURBED {
             pause(&mut random, 1500).await;
             match random.random_range(0..3) {

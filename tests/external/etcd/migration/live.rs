@@ -73,7 +73,7 @@ async fn clients_move_from_a_running_etcd() {
     assert_eq!(refused.code(), Code::FailedPrecondition);
     assert!(refused.message().contains("receives data"), "{refused}");
 
-    let finished = run(&source, &target, &["--finish"]);
+    let finished = run(&source, &target, &["--finish", "--clients-stopped"]);
     assert!(finished.contains("Writes were refused for"), "{finished}");
     drop(copying);
     let expected = data(&source).await;
@@ -178,7 +178,7 @@ async fn a_migration_survives_failures_on_both_sides() {
         cluster.leader().await;
         cluster.members[leader].restart().await;
     }
-    let finished = run(&source, &target, &["--finish"]);
+    let finished = run(&source, &target, &["--finish", "--clients-stopped"]);
     assert!(finished.contains("Writes were refused for"), "{finished}");
     drop(copying);
     let mut theirs = source.clients().await;
@@ -224,11 +224,11 @@ async fn an_interrupted_switch_can_be_undone_or_finished() {
     theirs.kv.put(request.clone()).await.unwrap();
 
     // Without enough time, the command releases the source.
-    assert!(fail(&source, &target, &["--finish", "--max-freeze=0s"]).contains("took longer than"));
+    assert!(fail(&source, &target, &["--finish", "--clients-stopped", "--max-freeze=0s"]).contains("took longer than"));
     theirs.kv.put(request.clone()).await.unwrap();
 
     freeze(&source, &target, 6).await;
-    run(&source, &target, &["--finish"]);
+    run(&source, &target, &["--finish", "--clients-stopped"]);
     let mut ours = target.clients().await;
     assert_eq!(range_all(&mut theirs).await.unwrap().kvs, range_all(&mut ours).await.unwrap().kvs);
     ours.kv.put(request.clone()).await.unwrap();
@@ -239,7 +239,7 @@ async fn an_interrupted_switch_can_be_undone_or_finished() {
     assert_eq!(theirs.kv.delete_range(delete).await.unwrap_err().code(), Code::DataLoss);
     assert!(fail(&source, &target, &["--abort"]).contains("complete"));
     assert_eq!(theirs.kv.put(request).await.unwrap_err().code(), Code::DataLoss);
-    assert!(run(&source, &target, &["--finish"]).contains("complete"));
+    assert!(run(&source, &target, &["--finish", "--clients-stopped"]).contains("complete"));
 }
 
 /// etcd 3.5.1 drops a delete at the compact revision, so a watch cannot copy it.
@@ -253,6 +253,14 @@ async fn compaction_of_one_more_revision_is_noticed() {
     change(&["del", "deleted"]);
     change(&["compaction", "3", "--physical"]);
     change(&["put", "kept", "v"]);
-    run(&source, &target, &["--finish"]);
+    run(&source, &target, &["--finish", "--clients-stopped"]);
     assert_eq!(range_all(&mut target.clients().await).await.unwrap().count, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn etcd_that_serves_v2_is_not_switched_while_clients_may_run() {
+    let with_v2 = ServerCommand::from_line(text(&programs::etcd().await.join("etcd")));
+    let (source, target) = (Cluster::start_with(&with_v2, 1, &["--enable-v2"]).await, Cluster::single().await);
+    assert!(fail(&source, &target, &["--finish"]).contains("serves a v2 store"));
+    assert!(run(&etcd(1).await, &target, &["--finish"]).contains("open for writes"));
 }
