@@ -18,6 +18,10 @@ pub trait Durable: Send + Sync + 'static {
     /// Fills a batch and commits it atomically. The batch is durable when this returns.
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()>;
     fn sizes(&self) -> Result<Sizes>;
+    /// Returns the size beyond which the file cannot grow, even if the disk has space.
+    fn bytes_max(&self) -> u64 {
+        u64::MAX
+    }
     /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
     /// bytes, and changes no row. Returns whether there may be more to do.
     fn pack(&self, _bytes: usize) -> Result<bool> {

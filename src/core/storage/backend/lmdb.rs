@@ -16,12 +16,15 @@ mod read_ahead;
 mod records;
 mod removal;
 mod rows;
+#[cfg(test)]
+mod sound_tests;
 mod write;
 
 use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
+use rustix::process::{Resource, getrlimit};
 
 use self::{
     environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
@@ -34,8 +37,11 @@ use super::{BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Siz
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
-/// If the system limits the address space, smaller reservations are tried down to this size.
-const MAP_BYTES_MIN: usize = 1 << 32;
+/// If the system refuses a reservation, smaller ones are tried down to this size.
+const MAP_BYTES_MIN: usize = 1 << 28;
+/// Under a limit of the address space (`ulimit -v`), a file gets this part of it. The rest is for the
+/// heap, and for a defragmented copy or a received snapshot.
+const ADDRESS_SPACE_PART: u64 = 3;
 /// Maximum number of concurrent read transactions.
 const READERS_MAX: u32 = 4096;
 /// Size of a reader in LMDB's lock file: one cache line. The header of that file takes less than
@@ -126,9 +132,17 @@ impl Lmdb {
     }
 }
 
+/// Returns the address space to reserve for a file, which cannot grow beyond it.
+fn map_bytes(path: &Path) -> usize {
+    let Some(limit) = getrlimit(Resource::As).current else { return MAP_BYTES };
+    // A file that does not exist yet is empty.
+    let twice_the_file = path.metadata().map_or(0, |file| 2 * file.len());
+    ((limit / ADDRESS_SPACE_PART).max(twice_the_file) as usize).min(MAP_BYTES).next_multiple_of(MAP_BYTES_MIN)
+}
+
 /// Opens the file with as much address space as the system permits.
 fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>> {
-    let mut map_bytes = MAP_BYTES;
+    let mut map_bytes = map_bytes(path);
     loop {
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
         options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32 + 1).max_readers(READERS_MAX);
@@ -144,7 +158,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
         let opened = unsafe { options.open(path) };
         match opened {
             Err(heed::Error::Io(error)) if error.kind() == std::io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN => {
-                map_bytes /= 4;
+                map_bytes = (map_bytes / 4 * 3 / MAP_BYTES_MIN).max(1) * MAP_BYTES_MIN;
             }
             opened => return opened.map_err(fault(place, "open")),
         }
@@ -228,6 +242,10 @@ impl Durable for Lmdb {
     fn sizes(&self) -> Result<Sizes> {
         let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
         Ok(Sizes { allocated: allocated(&self.environment.env), in_use })
+    }
+
+    fn bytes_max(&self) -> u64 {
+        self.environment.env.info().map_size as u64
     }
 
     fn grown_under_reader(&self) -> u64 {

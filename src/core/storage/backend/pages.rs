@@ -9,7 +9,10 @@
 //! - Each page has the number and kind that the link to it expects.
 //! - The nodes of a page fill it without gaps. Their keys are in order and within the bounds given
 //!   by the branch above.
-//! - The numbers of pages and rows match those in the record of the tree.
+//! - The number of rows matches that in the record of the tree. Its numbers of pages are only
+//!   statistics, so they are not checked.
+//! - A large value has enough pages. It may have more: LMDB keeps them all when it replaces a value
+//!   by a shorter one within a transaction (LMDB 0.9.70, `mdb.c`, `_mdb_cursor_put`).
 //! - No page is used twice. Free pages count as used.
 //! - The transaction numbers of the two meta pages are consecutive.
 //!
@@ -267,9 +270,6 @@ impl MetaPage {
 struct Tree {
     kind: u16,
     depth: u16,
-    branches: u64,
-    leaves: u64,
-    overflow: u64,
     rows: u64,
     root: u64,
 }
@@ -279,9 +279,6 @@ impl Tree {
         Self {
             kind: short(bytes, 4) as u16,
             depth: short(bytes, 6) as u16,
-            branches: number(&bytes[8..16]),
-            leaves: number(&bytes[16..24]),
-            overflow: number(&bytes[24..32]),
             rows: number(&bytes[32..40]),
             root: number(&bytes[40..48]),
         }
@@ -335,13 +332,6 @@ struct Page<'a> {
     rows: usize,
 }
 
-/// Totals of a tree, to compare with its record.
-#[derive(Default)]
-struct Count {
-    overflow: u64,
-    rows: u64,
-}
-
 impl Walk<'_> {
     /// Marks a page as used. Fails if it was used before.
     fn take(&mut self, page: u64) -> Result<()> {
@@ -369,8 +359,7 @@ impl Walk<'_> {
 
     fn levels(&mut self, tree: &Tree, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<()> {
         if tree.root == NO_PAGE {
-            let counted = [tree.branches, tree.leaves, tree.overflow, tree.rows, u64::from(tree.depth)];
-            return if counted == [0; 5] { Ok(()) } else { damage("it has no root, and is not empty".into()) };
+            return if (tree.rows, tree.depth) == (0, 0) { Ok(()) } else { damage("it has no root, and is not empty".into()) };
         }
         if tree.depth == 0 || tree.depth > DEPTH_MAX {
             return damage(format!("its depth is {}", tree.depth));
@@ -378,23 +367,15 @@ impl Walk<'_> {
         let numbers = tree.kind & INTEGER_KEYS != 0;
         let mut level = Level::default();
         level.visits.push(Visit { page: tree.root, low: (0, 0), high: None });
-        let mut branches = 0;
         for _ in 1..tree.depth {
-            branches += level.visits.len() as u64;
             level = self.branch_level(level, numbers)?;
         }
-        let mut count = Count::default();
-        let leaves = level.visits.len() as u64;
-        if self.leaves {
-            self.leaf_level(level, numbers, &mut count, each)?;
-        } else {
-            level.visits.iter().try_for_each(|visit| self.take(visit.page))?;
-            count = Count { overflow: tree.overflow, rows: tree.rows };
+        if !self.leaves {
+            return level.visits.iter().try_for_each(|visit| self.take(visit.page));
         }
-        let (found, recorded) =
-            ([branches, leaves, count.overflow, count.rows], [tree.branches, tree.leaves, tree.overflow, tree.rows]);
-        if found != recorded {
-            return damage(format!("it has {found:?} branches, leaves, pages of large values and rows, and counts {recorded:?}"));
+        let rows = self.leaf_level(level, numbers, each)?;
+        if rows != tree.rows {
+            return damage(format!("it has {rows} rows, and counts {}", tree.rows));
         }
         Ok(())
     }
@@ -438,14 +419,9 @@ impl Walk<'_> {
         Ok(below)
     }
 
-    fn leaf_level(
-        &mut self,
-        level: Level,
-        numbers: bool,
-        count: &mut Count,
-        each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
-    ) -> Result<()> {
-        let mut overflow = Vec::new();
+    /// Checks the leaves and their large values, and returns the number of rows.
+    fn leaf_level(&mut self, level: Level, numbers: bool, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<u64> {
+        let (mut overflow, mut rows) = (Vec::new(), 0);
         let page_bytes = self.page_bytes;
         self.each_page(&level, LEAF, |file, visit, page| {
             if page.rows == 0 {
@@ -470,11 +446,10 @@ impl Walk<'_> {
                     return damage(format!("keys of page {} are not in order", page.number));
                 }
                 before = Some(key);
-                count.rows += 1;
+                rows += 1;
                 if is_big {
                     let (first, pages) = (number(value), (PAGE_HEAD + length).div_ceil(page_bytes));
                     overflow.push((first, pages as u64));
-                    count.overflow += pages as u64;
                     if numbers {
                         let mut value = vec![0; length];
                         read_at(file, &mut value, (first.saturating_mul(page_bytes as u64)).saturating_add(PAGE_HEAD as u64))?;
@@ -492,15 +467,16 @@ impl Walk<'_> {
             page.is_packed(packed)
         })?;
         overflow.sort_unstable();
-        for (first, pages) in overflow {
+        for (first, needed) in overflow {
             let mut head = [0; PAGE_HEAD];
             read_at(self.file, &mut head, first.saturating_mul(page_bytes as u64))?;
-            if number(&head[..8]) != first || short(&head, 10) != usize::from(OVERFLOW) || number(&head[12..16]) != pages {
-                return damage(format!("page {first} is not the first of {pages} of a large value"));
+            let pages = number(&head[12..16]);
+            if number(&head[..8]) != first || short(&head, 10) != usize::from(OVERFLOW) || pages < needed {
+                return damage(format!("page {first} is not the first of {needed} of a large value"));
             }
             (first..first + pages).try_for_each(|page| self.take(page))?;
         }
-        Ok(())
+        Ok(rows)
     }
 
     /// Reads all pages of a level: branches in key order, leaves in file order.

@@ -1,0 +1,106 @@
+//! No check may call a file damaged that LMDB has written.
+
+use std::{env, path::Path, sync::Arc};
+
+use rand::{Rng, SeedableRng, rngs::StdRng};
+
+use super::{
+    super::{Batch, Durable, Result, StoreCopy, Table, pages},
+    Lmdb,
+};
+
+/// Commits in one file, before it is defragmented.
+const COMMITS_PER_FILE: u64 = 250;
+
+/// Regression test: the member refused to start with "page 5 is not the first of 2 of a large value".
+#[test]
+fn large_value_may_have_more_pages_than_it_needs() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state");
+    let replace =
+        |batch: &mut dyn Batch| [400_000, 100_000].iter().try_for_each(|bytes| batch.put(Table::Meta, b"k", &vec![1; *bytes]));
+    Lmdb::open(&path).unwrap().commit(&mut |batch| replace(batch)).unwrap();
+    assert_eq!(Lmdb::open(&path).unwrap().read().unwrap().get(Table::Meta, b"k").unwrap().unwrap().len(), 100_000);
+}
+
+/// `QUORATE_TEST_COMMITS` sets the number of commits.
+#[test]
+fn random_work_causes_no_false_alarm() {
+    let commits: u64 = env::var("QUORATE_TEST_COMMITS").map_or(2000, |commits| commits.parse().unwrap());
+    for seed in 0..commits.div_ceil(4 * COMMITS_PER_FILE) {
+        let dir = tempfile::tempdir().unwrap();
+        let mut work = Work { random: StdRng::seed_from_u64(seed), records: Vec::new(), next_record: 0 };
+        let mut lmdb = Arc::new(Lmdb::open_unsynced(&dir.path().join("0")).unwrap());
+        for file in 0..4 {
+            let (path, mut readers) = (dir.path().join(file.to_string()), Vec::new());
+            for commit in 0..COMMITS_PER_FILE {
+                lmdb.commit(&mut |batch| work.change(batch)).unwrap();
+                match work.random.random_range(0..50) {
+                    0 => readers.push(lmdb.read().unwrap()),
+                    1..4 => readers.clear(),
+                    4..14 => drop(lmdb.pack(30_000).unwrap()),
+                    _ => {}
+                }
+                check(&lmdb, &path).unwrap_or_else(|error| panic!("seed {seed}, file {file}, commit {commit}: {error}"));
+            }
+            let target = Arc::new(Lmdb::open_unsynced(&dir.path().join((file + 1).to_string())).unwrap());
+            let mut copy = StoreCopy::new(target.clone());
+            while !copy.step(&*lmdb.read().unwrap(), 100_000).unwrap() {}
+            lmdb = target;
+        }
+    }
+}
+
+/// Runs the checks of the start, of scans and of searches.
+fn check(lmdb: &Lmdb, path: &Path) -> Result<()> {
+    pages::check_all(path).map_err(|error| super::page_error(error, "file"))?;
+    let disk = lmdb.read()?;
+    for table in [Table::Record, Table::Index] {
+        for row in disk.scan(table, &[])?.step_by(20) {
+            disk.seek(table, row?.0)?;
+        }
+    }
+    Ok(())
+}
+
+struct Work {
+    random: StdRng,
+    /// The keys of the records that exist.
+    records: Vec<u64>,
+    next_record: u64,
+}
+
+impl Work {
+    fn change(&mut self, batch: &mut dyn Batch) -> Result<()> {
+        let random = &mut self.random;
+        for _ in 0..random.random_range(1..20) {
+            // A value of megabytes leaves a list of free pages that is a large value itself.
+            let bytes_max = match random.random_range(0..5000) {
+                0 => 5_000_000,
+                1..50 => 60_000,
+                50..600 => 5000,
+                _ => 300,
+            };
+            let value = vec![1; random.random_range(0..bytes_max)];
+            let number: u8 = random.random();
+            // Long keys make deep trees.
+            let key = vec![number; 1 + usize::from(number) * 2];
+            match random.random_range(0..3) {
+                0 => {
+                    self.next_record += 1;
+                    self.records.push(self.next_record);
+                    batch.append(Table::Record, &self.next_record.to_be_bytes(), &value)?;
+                }
+                1 => [&value[..], &value[..value.len() / 2]].iter().try_for_each(|value| batch.put(Table::Index, &key, value))?,
+                _ => batch.delete(Table::Index, &key)?,
+            }
+        }
+        if random.random_ratio(1, 40) {
+            let kept_part: f64 = random.random();
+            for record in self.records.extract_if(.., |_| !random.random_bool(kept_part)) {
+                batch.delete(Table::Record, &record.to_be_bytes())?;
+            }
+        }
+        Ok(())
+    }
+}
