@@ -1,8 +1,10 @@
 //! Compression and defragmentation make the file smaller, and change nothing that clients see.
 
+use std::fs;
+
 use crate::common::{
-    Clients, Cluster, range_all,
-    storage::{compact_all, put_op, run, txn},
+    Clients, Cluster, put, range_all,
+    storage::{compact_all, delete_op, put_op, run, txn},
 };
 
 async fn write_objects(clients: &mut Clients, batches: std::ops::Range<usize>) {
@@ -46,4 +48,32 @@ async fn compressed_member_answers_like_a_plain_one() {
     }
     assert!(results[0].1 == results[1].1, "the answers differ");
     assert!(results[1].0 < results[0].0 / 3, "{} bytes plain, {} compressed", results[0].0, results[1].0);
+}
+
+/// Regression test: the dictionary kept pieces of deleted values for ever.
+#[tokio::test]
+async fn deleted_values_are_gone_after_compaction_and_defragmentation() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let has_secret = || {
+        let files = fs::read_dir(cluster.members[0].data_dir.join("state")).unwrap();
+        // The replaced file may vanish meanwhile.
+        files.filter_map(|file| fs::read(file.unwrap().path()).ok()).any(|bytes| bytes.windows(7).any(|text| text == b"hunter2"))
+    };
+    // The first values fill a dictionary. The last ones stay behind as samples for the next one.
+    for batch in 0..18 {
+        let secret = |at| put_op(format!("secret/{batch}/{at}"), format!("password {at} is hunter2, ").repeat(40));
+        txn(&mut clients, (0..100).map(secret)).await.unwrap();
+    }
+    compact_all(&mut clients).await;
+    assert!(has_secret());
+    for batch in 0..18 {
+        txn(&mut clients, (0..100).map(|at| delete_op(format!("secret/{batch}/{at}")))).await.unwrap();
+    }
+    put(&mut clients, "kept", "value").await;
+    compact_all(&mut clients).await;
+    run(&cluster, "defrag").await.unwrap();
+    write_objects(&mut clients, 0..10).await;
+    compact_all(&mut clients).await;
+    assert!(!has_secret());
 }

@@ -17,6 +17,7 @@ use crate::{
         credentials::accept_request,
         error::{ApiError, read_result, unexpected_reply},
     },
+    background::spawn_task,
     clock::now,
     limits,
     security::audit::Change,
@@ -124,7 +125,10 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, DefragmentRequest {}) = accept_request(&self.server, request)?;
         let change = || Change::plain("defragment");
         let server = self.server.clone();
-        let defragmenting = async move { server.flush.defragment().await.map_err(Status::internal) };
+        // As a task, it continues when the client stops waiting.
+        let defragmenting = async move {
+            spawn_task(defragment(server)).await.map_err(|_| Status::unavailable("quorate: the member is stopping"))?
+        };
         audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), defragmenting).await?;
         Ok(Response::new(DefragmentResponse { header: None }))
     }
@@ -182,4 +186,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, request) = accept_request(&self.server, request)?;
         Ok(Response::new(downgrade(&self.server, &credentials, request).await?))
     }
+}
+
+/// Waits until the last compaction has deleted its records, and then defragments the state file.
+async fn defragment(server: ServerHandle) -> Result<(), Status> {
+    let swept = server.sweep.completed(server.state.store.compact_revision());
+    if server.clock.timeout(server.limits.request_timeout * 10, swept).await.is_err() {
+        tracing::warn!("defragmenting although a compaction is unfinished; its deleted values stay in the file");
+    }
+    server.flush.defragment().await.map_err(Status::internal)
 }

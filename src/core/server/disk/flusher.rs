@@ -44,7 +44,10 @@ use quorate_state::{
     apply::{Applier, ClosedGeneration, read_applied},
     mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
 };
-use quorate_storage::backend::{Backend, Batch, Compressor, Durable, Result, Sizes};
+use quorate_storage::{
+    backend::{Backend, Batch, Compressor, Durable, Result, Sizes},
+    disk_space::DiskSpace,
+};
 
 /// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
 const CHANGES_PER_FLUSH: usize = 50_000;
@@ -312,10 +315,10 @@ impl Flusher {
         // disk. A delete adds a record and an index row, and copies pages of the index.
         let for_deletes = 2 * durable.index_bytes()?;
         let reusable = if durable.grown_under_reader() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
-        self.signal.shared.usable.store(
-            self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable).saturating_sub(for_deletes)),
-            Ordering::Relaxed,
-        );
+        // Under a limit of the address space, the file is full before the disk is.
+        let map = DiskSpace { free: durable.bytes_max().saturating_sub(sizes.allocated), total: durable.bytes_max() };
+        let usable = self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)).min(map.usable(reusable));
+        self.signal.shared.usable.store(usable.saturating_sub(for_deletes), Ordering::Relaxed);
         Ok(())
     }
 
@@ -354,18 +357,19 @@ impl Flusher {
         Ok(())
     }
 
-    /// Commits a flush through the compressor and a running defragmentation.
+    /// Commits a flush through a running defragmentation, which needs plain records, and then
+    /// through the compressor.
     fn write(&self, flush: &Flush) -> Result<()> {
         let (mut compressor, mut defragmenting) = (self.compressor.as_ref().map(Mutex::lock), self.defragmenting.lock());
         if let Some(compressor) = &mut compressor {
             compressor.prepare(&*flush.durable().read()?)?;
         }
-        let mut write = |batch: &mut dyn Batch| match &mut compressor {
-            Some(compressor) => flush.write(&mut compressor.wrap(batch)),
+        let mut write = |batch: &mut dyn Batch| match &mut defragmenting.running {
+            Some((running, _)) => flush.write(&mut running.wrap(batch)),
             None => flush.write(batch),
         };
-        flush.durable().commit(&mut |batch| match &mut defragmenting.running {
-            Some((running, _)) => write(&mut running.wrap(batch)),
+        flush.durable().commit(&mut |batch| match &mut compressor {
+            Some(compressor) => write(&mut compressor.wrap(batch)),
             None => write(batch),
         })
     }
@@ -434,6 +438,8 @@ mod tests;
 #[derive(Default)]
 pub struct Defragmenting {
     running: Option<(Defragmentation, Instant)>,
+    /// The revision up to which the history was swept when it began.
+    swept: i64,
     /// Requests for the running defragmentation.
     waiting: Vec<DefragmentReply>,
     /// Replaced files. Closing a large one takes long, so their last reader must not do it.
@@ -454,6 +460,11 @@ impl Flusher {
         let mut state = self.defragmenting.lock();
         state.waiting.retain(|reply| !reply.is_closed());
         state.waiting.push(reply);
+        // A copy that began before the last sweep may contain what that has deleted.
+        let swept = self.sweep.swept();
+        if std::mem::replace(&mut state.swept, swept) != swept {
+            state.running = None;
+        }
         if state.running.is_none() {
             match Defragmentation::begin(Arc::clone(&self.backend.state().durable), Arc::clone(&self.files)) {
                 Ok(begun) => state.running = Some((begun, self.clock.now())),
@@ -499,6 +510,10 @@ impl Flusher {
         }
         applier.exchange_disk(complete.install()?);
         drop(applier);
+        // Its samples would bring deleted values back in the next dictionary.
+        if let Some(compressor) = &self.compressor {
+            *compressor.lock() = Compressor::default();
+        }
         let bytes_before = self.signal.disk_sizes().allocated;
         self.measure_disk()?;
         let (took, bytes_after) = (self.clock.now() - started, self.signal.disk_sizes().allocated);

@@ -156,6 +156,11 @@ impl SweepProgress {
         self.wait_until(|sweep| sweep.swept >= revision.min(sweep.oldest_pinned())).await;
     }
 
+    /// Returns the revision up to which all compactions are complete on the disk.
+    pub(super) fn swept(&self) -> i64 {
+        self.sweep.lock().swept
+    }
+
     /// Like [`Self::reached`], but also waits for what is pinned.
     pub(crate) async fn completed(&self, revision: i64) {
         self.wait_until(|sweep| sweep.swept >= revision).await;

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Each member compresses independently. Replies, hashes and backups have the plain bytes. A
-//! dictionary is committed with its first record, and is never changed or removed.
+//! dictionary is committed with its first record, and is never changed or removed. It contains
+//! pieces of its samples, so a defragmentation replaces all dictionaries: see [`Retraining`].
 
 use std::{borrow::Cow, cell::RefCell, io, sync::OnceLock};
 
@@ -24,8 +25,6 @@ const RECORD_BYTES_MIN: usize = 200;
 /// A compressed record is padded to at least its plain length divided by this number. So the space
 /// quota also limits the size of backups, and the work of reading everything.
 const RATIO_MAX: usize = 16;
-/// While records do not compress, fewer are tried, down to one in this many.
-const SKIPPED_MAX: usize = 64;
 const DICTIONARY_BYTES: usize = 48 * 1024;
 /// At most this many bytes from the start of a record are taken as a sample.
 const SAMPLE_BYTES: usize = 8 * 1024;
@@ -33,6 +32,8 @@ const SAMPLE_BYTES: usize = 8 * 1024;
 const TRAINING_BYTES: usize = 1024 * 1024;
 /// Each training makes sampling rarer, down to one in this many records.
 const SAMPLE_INTERVAL_MAX: usize = 1021;
+/// With fewer samples, nothing can be learned.
+const SAMPLES_MIN: usize = 8;
 
 /// Returns the length of a stored record in its plain form.
 pub fn unpacked_len(stored: &[u8]) -> usize {
@@ -83,8 +84,10 @@ pub struct Compressor {
     newest: Option<Encoder>,
     samples: Vec<Vec<u8>>,
     sample_bytes: usize,
-    sampling: Backoff,
-    attempts: Backoff,
+    /// One record in this many is a sample.
+    sample_interval: usize,
+    /// Records since the last sample.
+    passed: usize,
 }
 
 impl Compressor {
@@ -107,27 +110,18 @@ impl Compressor {
         CompressingBatch { compressor: self, batch }
     }
 
-    fn pack(&mut self, record: &[u8]) -> Option<Vec<u8>> {
-        let packed = self.newest.as_mut().filter(|_| self.attempts.is_due())?.pack(record);
-        match packed {
-            Some(_) => self.attempts = Backoff::default(),
-            None => self.attempts.slow_down(SKIPPED_MAX),
-        }
-        packed
-    }
-
     /// Collects samples. Returns the new encoder if they lead to a better dictionary.
     fn learn(&mut self, record: &[u8]) -> Option<&Encoder> {
-        if self.sampling.is_due() {
-            let sample = &record[..record.len().min(SAMPLE_BYTES)];
-            self.sample_bytes += sample.len();
-            self.samples.push(sample.to_vec());
+        self.passed += 1;
+        if self.passed >= self.sample_interval {
+            let sample = sample_of(record);
+            (self.passed, self.sample_bytes) = (0, self.sample_bytes + sample.len());
+            self.samples.push(sample);
         }
         if self.sample_bytes < TRAINING_BYTES {
             return None;
         }
         self.sample_bytes = 0;
-        self.sampling.slow_down(SAMPLE_INTERVAL_MAX);
         let samples = std::mem::take(&mut self.samples);
         let better = self.train(&samples)?;
         Some(self.newest.insert(better))
@@ -137,9 +131,11 @@ impl Compressor {
     fn train(&mut self, samples: &[Vec<u8>]) -> Option<Encoder> {
         let number = self.newest.as_ref().map_or(Some(0), |newest| newest.number.checked_add(1))?;
         let (training, test) = samples.split_at(samples.len() / 8 * 7);
-        // This quick test avoids an expensive training on random or encrypted values.
+        // This quick test avoids an expensive training on random or encrypted values. They do not
+        // make sampling rarer, so the records after them get a dictionary as soon as without them.
         let joined = test.concat();
-        bulk::compress(&joined, LEVEL).ok().filter(|packed| is_worth_it(packed.len(), joined.len()))?;
+        bulk::compress(&joined, LEVEL).ok().filter(|packed| packed.len() < joined.len() / 10 * 9)?;
+        self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
         // Training fails on samples from which nothing can be learned.
         let mut trained = Encoder::new(number, zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?).ok()?;
         let before = self.newest.as_mut().map_or(joined.len(), |newest| newest.stored_bytes(test));
@@ -152,24 +148,104 @@ fn is_worth_it(packed: usize, plain: usize) -> bool {
     packed <= plain / 3 * 2
 }
 
-/// Selects one record in each `interval`, which grows while the work does not pay off.
+fn sample_of(record: &[u8]) -> Vec<u8> {
+    record[..record.len().min(SAMPLE_BYTES)].to_vec()
+}
+
+/// Trains each dictionary again for a copy, on those of its records that still exist.
+///
+/// The records of one dictionary follow each other, so only one set of samples is in memory.
 #[derive(Default)]
-struct Backoff {
-    interval: usize,
-    passed: usize,
+pub(super) struct Retraining {
+    /// The key of the next record to read.
+    next: Vec<u8>,
+    samples: Option<SpreadSamples>,
+    trained: Recompressor,
 }
 
-impl Backoff {
-    fn is_due(&mut self) -> bool {
-        self.passed = if self.passed + 1 >= self.interval { 0 } else { self.passed + 1 };
-        self.passed == 0
-    }
-
-    fn slow_down(&mut self, interval_max: usize) {
-        self.interval = (4 * self.interval + 1).min(interval_max);
+impl Retraining {
+    /// Reads about `bytes_max` bytes of records. Returns the dictionaries after the last record.
+    pub(super) fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<Option<Recompressor>> {
+        let mut bytes = 0;
+        for row in source.scan(Table::Record, &self.next)? {
+            let (key, stored) = row?;
+            if bytes > bytes_max {
+                key.clone_into(&mut self.next);
+                return Ok(None);
+            }
+            bytes += stored.len();
+            let Some((number, ..)) = split_header(stored) else { continue };
+            if let Some(complete) = self.samples.take_if(|samples| samples.number != number) {
+                bytes += complete.bytes;
+                self.trained.encoders.push(complete.train()?);
+            }
+            let samples = self.samples.get_or_insert_with(|| SpreadSamples { number, ..SpreadSamples::default() });
+            let zero_bits = crc32c::crc32c(key).trailing_zeros();
+            if zero_bits >= samples.zero_bits {
+                samples.add(zero_bits, sample_of(&unpack_record(source, key, stored)?));
+            }
+        }
+        self.trained.encoders.extend(self.samples.take().map(SpreadSamples::train).transpose()?);
+        Ok(Some(std::mem::take(&mut self.trained)))
     }
 }
 
+/// Samples from all records of one dictionary. A record is a sample if the checksum of its key ends
+/// with `zero_bits` zeros. That number grows whenever there are too many samples.
+#[derive(Default)]
+struct SpreadSamples {
+    number: u8,
+    zero_bits: u32,
+    /// The samples, each with the number of zeros at the end of its key's checksum.
+    samples: Vec<(u32, Vec<u8>)>,
+    bytes: usize,
+}
+
+impl SpreadSamples {
+    fn add(&mut self, zero_bits: u32, sample: Vec<u8>) {
+        self.bytes += sample.len();
+        self.samples.push((zero_bits, sample));
+        while self.bytes > 2 * TRAINING_BYTES {
+            self.zero_bits += 1;
+            self.samples.retain(|(zero_bits, _)| *zero_bits >= self.zero_bits);
+            self.bytes = self.samples.iter().map(|(_, sample)| sample.len()).sum();
+        }
+    }
+
+    fn train(self) -> Result<Encoder> {
+        let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
+        let trained = (samples.len() >= SAMPLES_MIN).then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()).flatten();
+        // If nothing can be learned, large records must still be compressed, or the copy would be
+        // many times as large as its source. zstd accepts any eight bytes as a dictionary.
+        Encoder::new(self.number, trained.unwrap_or_else(|| vec![0; 8])).map_err(|_| damaged_dictionary(&[self.number]))
+    }
+}
+
+/// Compresses the records of a copy, which must come in their order, with the retrained dictionaries.
+#[derive(Default)]
+pub(super) struct Recompressor {
+    encoders: Vec<Encoder>,
+    /// Index of the encoder in use.
+    current: usize,
+}
+
+impl Recompressor {
+    pub(super) fn write_dictionaries(&self, batch: &mut dyn Batch) -> Result<()> {
+        // If a number occurs twice, its first dictionary is the one that `pack` finds.
+        self.encoders.iter().rev().try_for_each(|encoder| encoder.write_dictionary(batch))
+    }
+
+    /// Compresses a plain `record` with the successor of the dictionary that its `stored` form uses.
+    /// Without one, it takes the dictionary of the record before. `None` if it is to stay plain.
+    pub(super) fn pack(&mut self, stored: &[u8], record: &[u8]) -> Option<Vec<u8>> {
+        if let Some((number, ..)) = split_header(stored) {
+            self.current = self.encoders.iter().position(|encoder| encoder.number == number).unwrap_or(self.current);
+        }
+        self.encoders.get_mut(self.current)?.pack(record)
+    }
+}
+
+/// Compresses records with one dictionary.
 struct Encoder {
     number: u8,
     dictionary: Vec<u8>,
@@ -183,8 +259,16 @@ impl Encoder {
         Ok(Self { number, dictionary, context })
     }
 
+    /// Writes the dictionary, which must be committed with its first record or before it.
+    fn write_dictionary(&self, batch: &mut dyn Batch) -> Result<()> {
+        batch.put(Table::Dictionary, &[self.number], &self.dictionary)
+    }
+
     /// Returns the compressed record, or `None` if it is to stay plain.
     fn pack(&mut self, record: &[u8]) -> Option<Vec<u8>> {
+        if record.len() < RECORD_BYTES_MIN {
+            return None;
+        }
         let frame = self.context.compress(record).ok().filter(|frame| is_worth_it(HEADER_BYTES + frame.len(), record.len()))?;
         let mut packed = [&[0, self.number][..], &u32::try_from(record.len()).ok()?.to_le_bytes(), &frame].concat();
         packed.resize(packed.len().max(record.len().div_ceil(RATIO_MAX)), 0);
@@ -211,9 +295,10 @@ impl Batch for CompressingBatch<'_> {
             return self.batch.append(table, key, value);
         }
         if let Some(new) = self.compressor.learn(value) {
-            self.batch.put(Table::Dictionary, &[new.number], &new.dictionary)?;
+            new.write_dictionary(self.batch)?;
         }
-        self.batch.append(table, key, self.compressor.pack(value).as_deref().unwrap_or(value))
+        let packed = self.compressor.newest.as_mut().and_then(|encoder| encoder.pack(value));
+        self.batch.append(table, key, packed.as_deref().unwrap_or(value))
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
@@ -223,9 +308,14 @@ impl Batch for CompressingBatch<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
-    use super::{super::Durable, *};
+    use super::{
+        super::{Durable, StoreCopy},
+        *,
+    };
     use crate::memory_store::MemoryStore;
 
     /// Returns records with the same random start of `shared` bytes, and a random rest.
@@ -265,6 +355,84 @@ mod tests {
         assert_eq!(write(&mut compressor, &store, 4000, &[vec![10; 16_000]]), 16_000 / RATIO_MAX);
         // As after a received snapshot, which lacks the second dictionary.
         assert_eq!(write(&mut compressor, &earlier, 2000, &records(2, 900)[..1]), 1000);
+    }
+
+    /// Returns the bytes of all records and dictionaries.
+    fn stored(store: &dyn Durable) -> Vec<u8> {
+        let disk = store.read().unwrap();
+        let rows = [Table::Record, Table::Dictionary].into_iter().flat_map(|table| disk.scan(table, &[]).unwrap());
+        rows.flat_map(|row| row.unwrap().1).copied().collect()
+    }
+
+    /// Returns records that share nothing.
+    fn random_records(count: usize) -> Vec<Vec<u8>> {
+        (100..).flat_map(|seed| records(seed, 1)).take(count).collect()
+    }
+
+    #[test]
+    fn random_records_do_not_keep_others_from_being_compressed() {
+        let alike: Vec<_> = records(1, 900).into_iter().cycle().take(3000).collect();
+        let random = random_records(6000);
+        let mixed = |alike_run, random_run| -> Vec<_> {
+            let runs = alike.chunks(alike_run).zip(random.chunks(random_run));
+            runs.flat_map(|(alike, random)| [alike, random].concat()).collect()
+        };
+        let sizes = [[&alike[..], &random].concat(), [&random[..], &alike].concat(), mixed(3, 6), mixed(1, 2)].map(|records| {
+            let store = MemoryStore::default();
+            write(&mut Compressor::default(), &store, 0, &records);
+            stored(&store).len()
+        });
+        // Without compression they take 9 MB.
+        assert!(sizes.iter().all(|size| *size < 7_600_000), "{sizes:?}");
+    }
+
+    /// Deletes the first records, and returns a copy whose other records were checked.
+    fn copy_without(store: &MemoryStore, deleted: u32, kept: &[Vec<u8>]) -> Arc<dyn Durable> {
+        store.commit(&mut |batch| (0..deleted).try_for_each(|key| batch.delete(Table::Record, &key.to_be_bytes()))).unwrap();
+        let mut copy = StoreCopy::new(Arc::new(MemoryStore::default()));
+        while !copy.step(&*store.read().unwrap(), 100_000).unwrap() {}
+        let target = copy.into_target();
+        let disk = target.read().unwrap();
+        let rows = disk.scan(Table::Record, &[]).unwrap().map(Result::unwrap);
+        assert!(rows.map(|(key, stored)| unpack_record(&*disk, key, stored).unwrap()).eq(kept.iter().map(Vec::as_slice)));
+        target
+    }
+
+    #[test]
+    fn copy_has_nothing_of_deleted_records_and_is_as_small_as_its_source() {
+        let (store, mut compressor) = (MemoryStore::default(), Compressor::default());
+        let (deleted, kept) = (records(1, 900), [records(2, 900), records(3, 900), records(3, 900)].concat());
+        write(&mut compressor, &store, 0, &deleted);
+        write(&mut compressor, &store, 1500, &kept);
+        let copy = copy_without(&store, 1500, &kept);
+        let has_secret = |bytes: &[u8]| bytes.windows(16).any(|window| window == &deleted[0][400..416]);
+        let (before, after) = (stored(&store), stored(&*copy));
+        assert!(has_secret(&before) && !has_secret(&after));
+        assert!(after.len() <= before.len() && after.len() < kept.len() * 160, "{} after {}", after.len(), before.len());
+    }
+
+    /// Regression test: one dictionary for all kinds of records made the copy four times as large.
+    #[test]
+    fn copy_keeps_a_dictionary_for_each_kind_of_records() {
+        let (store, mut all) = (MemoryStore::default(), Vec::new());
+        for kind in 0..3 {
+            // Each kind has about as many common bytes as a dictionary holds.
+            let shapes: Vec<_> = (0..30).map(|shape| records(100 * kind + shape, 950)).collect();
+            let of_kind: Vec<_> = (0..100).flat_map(|at| shapes.iter().map(move |shape| shape[at].clone())).collect();
+            write(&mut Compressor::default(), &store, all.len() as u32, &of_kind);
+            all.extend(of_kind);
+        }
+        let after = stored(&*copy_without(&store, 1500, &all[1500..])).len();
+        assert!(after <= stored(&store).len(), "{after} after {}", stored(&store).len());
+    }
+
+    #[test]
+    fn copy_compresses_records_that_are_too_few_for_a_training() {
+        for kept in [vec![], vec![vec![10; 160_000]; 2]] {
+            let store = MemoryStore::default();
+            write(&mut Compressor::default(), &store, 0, &[records(1, 900), kept.clone()].concat());
+            assert!(stored(&*copy_without(&store, 1500, &kept)).len() < 21_000);
+        }
     }
 
     #[test]

@@ -3,31 +3,48 @@
 //! Each step copies the next rows of the newest commit. Changes of rows that were copied before
 //! are recorded, and repeated in the next step. So no read transaction stays open, and the two stores
 //! are equal after the last step.
+//!
+//! Dictionaries are not copied, because they contain pieces of deleted records. If the source has
+//! any, the first steps train new ones, and all records are compressed again.
 
 use std::sync::Arc;
 
-use super::{Batch, Durable, DurableRead, Result, Table};
+use super::{
+    Batch, Durable, DurableRead, Result, Table,
+    compression::{Recompressor, Retraining},
+    unpack_record,
+};
 
 /// A copy in progress.
 pub struct StoreCopy {
     target: Arc<dyn Durable>,
+    compression: Compression,
     /// The last copied row. An empty key is the start of its table.
     position: (Table, Vec<u8>),
     /// Changes at or before `position`. `None` deletes a row.
     changes: Vec<(Table, Vec<u8>, Option<Vec<u8>>)>,
 }
 
+/// How the records of a copy are compressed.
+enum Compression {
+    /// The source has had no dictionary so far.
+    None,
+    Training(Retraining),
+    With(Recompressor),
+}
+
 impl StoreCopy {
     /// Begins a copy into an empty store.
     pub fn new(target: Arc<dyn Durable>) -> Self {
-        Self { target, position: (Table::ALL[0], Vec::new()), changes: Vec::new() }
+        Self { target, compression: Compression::None, position: (Table::ALL[0], Vec::new()), changes: Vec::new() }
     }
 
     pub fn into_target(self) -> Arc<dyn Durable> {
         self.target
     }
 
-    /// Returns a batch that records its changes. Each commit of the source must use one.
+    /// Returns a batch that records its changes. Each commit of the source must use one, and give
+    /// it the records before they are compressed.
     pub fn wrap<'a>(&'a mut self, batch: &'a mut dyn Batch) -> impl Batch + 'a {
         RecordingBatch { copy: self, batch }
     }
@@ -35,11 +52,19 @@ impl StoreCopy {
     /// Copies about `bytes_max` bytes. Returns whether the copy is complete. After an error of
     /// either store, the copy must be discarded.
     pub fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<bool> {
+        if matches!(self.compression, Compression::None) && source.last(Table::Dictionary)?.is_some() {
+            self.compression = Compression::Training(Retraining::default());
+        }
+        if let Compression::Training(training) = &mut self.compression {
+            let Some(trained) = training.step(source, bytes_max)? else { return Ok(false) };
+            self.target.commit(&mut |batch| trained.write_dictionaries(batch))?;
+            self.compression = Compression::With(trained);
+        }
         let mut is_complete = false;
         Arc::clone(&self.target).commit(&mut |batch| {
-            for (table, key, value) in self.changes.drain(..) {
+            for (table, key, value) in std::mem::take(&mut self.changes) {
                 match value {
-                    Some(value) if table == Table::Record => batch.append(table, &key, &value)?,
+                    Some(value) if table == Table::Record => self.append_record(batch, &key, &value, &value)?,
                     Some(value) => batch.put(table, &key, &value)?,
                     None => batch.delete(table, &key)?,
                 }
@@ -49,7 +74,7 @@ impl StoreCopy {
         })?;
         if is_complete {
             let copy = self.target.read()?;
-            for table in Table::ALL {
+            for table in tables_from(Table::ALL[0]) {
                 copy.row_count(table)?.map_or(Ok(()), |copied| source.check_row_count(table, copied))?;
             }
         }
@@ -58,15 +83,21 @@ impl StoreCopy {
 
     fn copy_rows(&mut self, source: &dyn DurableRead, batch: &mut dyn Batch, bytes_max: usize) -> Result<bool> {
         let mut bytes = 0;
-        for &table in &Table::ALL[self.position.0 as usize..] {
+        for table in tables_from(self.position.0) {
             let after = std::mem::take(&mut self.position.1);
             for row in source.scan(table, &after)? {
                 let (key, value) = row?;
                 if key == after {
                     continue;
                 }
-                batch.append(table, key, value)?;
-                bytes += key.len() + value.len();
+                if table == Table::Record {
+                    let record = unpack_record(source, key, value)?;
+                    self.append_record(batch, key, value, &record)?;
+                    bytes += key.len() + record.len();
+                } else {
+                    batch.append(table, key, value)?;
+                    bytes += key.len() + value.len();
+                }
                 if bytes >= bytes_max {
                     self.position = (table, key.to_vec());
                     return Ok(false);
@@ -76,11 +107,21 @@ impl StoreCopy {
         Ok(true)
     }
 
+    fn append_record(&mut self, batch: &mut dyn Batch, key: &[u8], stored: &[u8], record: &[u8]) -> Result<()> {
+        let packed = if let Compression::With(trained) = &mut self.compression { trained.pack(stored, record) } else { None };
+        batch.append(Table::Record, key, packed.as_deref().unwrap_or(record))
+    }
+
     fn record(&mut self, table: Table, key: &[u8], value: Option<&[u8]>) {
         if (table, key) <= (self.position.0, &self.position.1[..]) {
             self.changes.push((table, key.to_vec(), value.map(<[u8]>::to_vec)));
         }
     }
+}
+
+/// Returns the tables that are copied, beginning with `first`.
+fn tables_from(first: Table) -> impl Iterator<Item = Table> {
+    Table::ALL.into_iter().filter(move |table| *table >= first && *table != Table::Dictionary)
 }
 
 struct RecordingBatch<'a> {
@@ -113,8 +154,9 @@ mod tests {
     use crate::memory_store::MemoryStore;
 
     fn change(random: &mut StdRng, batch: &mut dyn Batch) -> Result<()> {
+        let tables: Vec<_> = tables_from(Table::ALL[0]).collect();
         (0..30).try_for_each(|_| {
-            let (table, key) = (Table::ALL[random.random_range(0..Table::ALL.len())], [random.random_range(0..8)]);
+            let (table, key) = (tables[random.random_range(0..tables.len())], [random.random_range(0..8)]);
             if random.random_bool(0.3) { batch.delete(table, &key) } else { batch.put(table, &key, &[random.random()]) }
         })
     }

@@ -542,3 +542,25 @@ fn sweep_reduces_the_size_in_use() {
     let after = flusher.signal.disk_sizes();
     assert!(after.in_use < before.in_use && after.in_use < after.allocated, "{before:?}, then {after:?}");
 }
+
+#[test]
+fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
+    let world = World::new();
+    world.apply([put(1, "a"), put(2, "a"), put(3, "b")]);
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    flusher.flush(&mut on_disk).unwrap();
+    let (reply, mut first) = oneshot::channel();
+    flusher.begin_defragmenting(reply);
+    assert!(flusher.defragment_step(1).unwrap(), "only the first record is copied");
+    world.apply([compact(4, 4)]);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    defragment(&flusher).unwrap();
+    first.try_recv().unwrap().unwrap();
+    // The replaced file may vanish meanwhile.
+    let files =
+        std::fs::read_dir(world.root.path().join("state")).unwrap().filter_map(|file| std::fs::read(file.unwrap().path()).ok());
+    let has = |bytes: &[u8], value: &[u8]| bytes.windows(value.len()).any(|window| window == value);
+    let with_data: Vec<_> = files.filter(|bytes| has(bytes, b"value 3")).collect();
+    assert!(matches!(&with_data[..], [file] if !has(file, b"value 1")));
+}
