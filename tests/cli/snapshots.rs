@@ -9,6 +9,7 @@ use crate::common::{
     Clients, Cluster, Member, ServerCommand,
     blocking::{make_dir, quorate},
     put, range_all,
+    storage::run,
 };
 
 const LEASE: i64 = 4711;
@@ -78,4 +79,44 @@ async fn snapshot_of_etcd_can_be_restored() {
     // What etcd answered.
     assert_eq!(clients.hash_kv(68).await.unwrap().hash, 1_748_004_088);
     assert_eq!(range_all(&mut clients).await.unwrap().count, 15);
+}
+
+#[tokio::test]
+async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
+    let first = Cluster::single().await;
+    let revision = put(&mut first.clients().await, "/a/1", "v").await;
+    run(&first, "quota set /a/ --keys=2").await.unwrap();
+    let path = first.dir().join("first.db");
+    run(&first, &format!("snapshot save {}", path.display())).await.unwrap();
+
+    let mut second = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    make_dir(&["snapshot", "restore", path.to_str().unwrap(), "--bump-revision=1000", "--mark-compacted"], &second.members[0]);
+    second.members[0].restart().await;
+    let path = first.dir().join("second.db");
+    run(&second, &format!("snapshot save {}", path.display())).await.unwrap();
+    let status: serde_json::Value =
+        serde_json::from_str(&quorate(&["etcdutl", "snapshot", "status", path.to_str().unwrap(), "-w", "json"])).unwrap();
+    assert_eq!(status["revision"], revision + 1000);
+
+    let third = restored(&path, 1).await;
+    assert_eq!(third.clients().await.hash_kv(0).await.unwrap().hash, second.clients().await.hash_kv(0).await.unwrap().hash);
+    assert_eq!(range_all(&mut third.clients().await).await.unwrap().count, 1);
+    assert!(run(&third, "du -o csv").await.unwrap().contains("(total),1,"));
+    run(&third, "put /a/2 v").await.unwrap();
+    assert!(run(&third, "put /a/3 v").await.unwrap_err().contains("prefix quota exceeded"));
+}
+
+/// Regression test: the first state file reserved nearly all of the address space.
+#[tokio::test]
+async fn restore_and_defragmentation_work_in_a_limited_address_space() {
+    let limit =
+        |gibibytes: u64| vec!["bash".into(), "-c".into(), format!("ulimit -v {}; exec \"$@\"", gibibytes << 20), "-".into()];
+    let cluster = Cluster::start_with(&ServerCommand::under_test().behind(limit(20)), 1, &[]).await;
+    put(&mut cluster.clients().await, "k", "v").await;
+    run(&cluster, "defrag").await.unwrap();
+    let [backup, to] = ["backup.db", "restored"].map(|name| cluster.dir().join(name).display().to_string());
+    run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
+    let restore = ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).behind(limit(3));
+    let output = restore.with(&["snapshot".into(), "restore".into(), backup, format!("--data-dir={to}")]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }

@@ -7,7 +7,9 @@ use crate::config::{BootstrapError, InitialMember, ServerConfig};
 use quorate_raft::{AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite};
 use quorate_state::{
     apply::encode_applied,
+    etcd::add_empty_record,
     membership::{Member, cluster_id, member_id},
+    mvcc::StoredRevisions,
 };
 use quorate_storage::{
     backend::{Durable, Result, Table, table::meta},
@@ -61,7 +63,11 @@ impl NewCluster {
         let configuration = Configuration { voters: self.voters(), ..Configuration::default() };
         let applied = AppliedState { index: point.index, term: point.term, configuration };
         clear(state, Table::Member)?;
+        let is_raised = revision > StoredRevisions::read(&*state.read()?)?.current;
         state.commit(&mut |batch| {
+            if is_raised {
+                add_empty_record(batch, revision)?;
+            }
             for member in &self.members {
                 batch.put(Table::Member, &member.id.to_be_bytes(), &member.encode())?;
             }

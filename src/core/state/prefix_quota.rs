@@ -126,7 +126,7 @@ impl PrefixQuotas {
         for (key, size) in plan().into_iter().filter(|(key, _)| self.covering(key).next().is_some()) {
             let before = size_at(&view, &key, view.upper().main)?;
             for quota in self.covering(&key) {
-                add(after.entry(quota.prefix.clone()).or_insert_with(|| quota.clone()), &key, before, size);
+                add(after.entry(quota.prefix.clone()).or_insert_with(|| at_least_usage(quota)), &key, before, size);
             }
         }
         Ok(after.values().try_for_each(check_limits).map_err(Refusal::from))
@@ -156,6 +156,13 @@ impl PrefixQuotas {
     fn covering(&self, key: &[u8]) -> impl Iterator<Item = &Quota> {
         self.iter().filter(|quota| key.starts_with(&quota.prefix))
     }
+}
+
+/// Raises the limits to the usage. A backup that etcd has added keys to exceeds them, and then only
+/// writes that add to the usage must be refused.
+fn at_least_usage(quota: &Quota) -> Quota {
+    let raised = |limit: i64, usage| if limit == 0 { 0 } else { limit.max(usage) };
+    Quota { keys_max: raised(quota.keys_max, quota.keys), bytes_max: raised(quota.bytes_max, quota.bytes), ..quota.clone() }
 }
 
 fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {

@@ -20,8 +20,11 @@ use crate::offline::{
     recovery::{DataPaths, RecoveryError, disk_space},
 };
 use quorate_raft::LogPoint;
-use quorate_state::etcd::import;
-use quorate_storage::{backend::Lmdb, data_dir::DataDir};
+use quorate_state::etcd::{add_prefix_quotas, import, prefix_quotas};
+use quorate_storage::{
+    backend::{Lmdb, SizeEstimate},
+    data_dir::DataDir,
+};
 
 /// The position in the log at which the new cluster begins.
 const BEGIN: LogPoint = LogPoint { index: 1, term: 1 };
@@ -50,9 +53,15 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
         return Err(BackupError::BumpAlone);
     }
     let etcd = EtcdMember::open(&wanted.from)?;
+    let quotas = prefix_quotas(&etcd.database).map_err(at(wanted.from.path()))?;
     let total = etcd.database.bytes();
     // Our records and their index need up to one and a half times the space.
-    disk_space::check(&wanted.to, total / 2 * 3)?;
+    if disk_space::check(&wanted.to, total / 2 * 3).is_err() {
+        // They may still fit, because records are compressed. Only a trial shows that.
+        let estimate = SizeEstimate::default();
+        import(&etcd.database, &estimate, &mut |_| {}).map_err(at(wanted.from.path()))?;
+        disk_space::check(&wanted.to, estimate.bytes())?;
+    }
     let dir = DataDir::open(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
     dir.begin_filling()?;
     drop(dir.open_state()?);
@@ -62,6 +71,8 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     let imported = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total));
     let imported = imported.map_err(at(wanted.from.path()))?;
     let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
+    // They are added last, so that they refuse no entry that etcd has accepted.
+    add_prefix_quotas(quotas, state.clone())?;
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
     let revision = bumped.ok_or(RecoveryError::Bump { revision, bump: wanted.bump_revision })?;
     let cluster = &wanted.cluster;

@@ -143,7 +143,7 @@ fn opened(wanted: &Rebuild, rebuilt: &Rebuilt) -> (Vec<String>, i64, i64, usize,
     assert_eq!(member.applier.applied().configuration.voters, [rebuilt.member_id]);
     let state = &member.state;
     let (view, _) = state.store.view_at(0).unwrap();
-    let mut scan = view.scan(&KeyRange::From(Bytes::new())).unwrap();
+    let mut scan = view.scan(&KeyRange::From(Bytes::from_static(b"\0"))).unwrap();
     let mut keys = Vec::new();
     while let Some((key, _)) = scan.next_key(view.upper()).unwrap() {
         keys.push(String::from_utf8(key.to_vec()).unwrap());

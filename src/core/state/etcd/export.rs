@@ -9,6 +9,7 @@ use prost::Message;
 use quorate_proto::{
     authpb,
     etcdserverpb::{AlarmMember, AlarmType},
+    storage::Quota,
 };
 use serde::Serialize;
 
@@ -21,7 +22,7 @@ use super::{
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
-        MEMBERS, MEMBERS_REMOVED, META, SCHEDULED_COMPACTION,
+        MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION,
     },
     error::Result,
 };
@@ -65,7 +66,9 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     }
     write_rows(file, MEMBERS, &membership.iter().map(|member| (hex(member.id), member_json(member))).collect())?;
     write_rows(file, MEMBERS_REMOVED, &membership.removed().map(|id| (hex(id), REMOVED.to_vec())).collect())?;
-    write_rows(file, META, &meta(disk)?)
+    write_rows(file, META, &meta(disk)?)?;
+    let quotas = named(disk, Table::Quota, |value| Some(Quota::decode(value).ok()?.prefix.into()))?;
+    if quotas.is_empty() { Ok(()) } else { write_rows(file, PREFIX_QUOTAS, &quotas) }
 }
 
 /// Copies all buckets of another file.
@@ -170,7 +173,7 @@ fn auth(disk: &dyn DurableRead) -> Result<Rows> {
     ]))
 }
 
-/// Returns the rows of users or roles under their names. Our tables order long names differently.
+/// Returns the rows of users, roles or prefix quotas under their names. Our tables order long names differently.
 fn named(disk: &dyn DurableRead, table: Table, name: impl Fn(&[u8]) -> Option<Vec<u8>>) -> Result<Rows> {
     let mut rows = Rows::new();
     for row in disk.scan(table, &[])? {

@@ -2,7 +2,7 @@
 //!
 //! Members and the position in the log belong to the old cluster and are left out.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,23 +11,25 @@ use quorate_proto::{
     etcdserverpb::{AlarmMember, AlarmType},
     migration::Users,
     mvccpb::KeyValue,
+    storage::Quota,
 };
 
 use super::{
     super::{
         alarm::{self, AlarmKind},
         auth::row_key,
-        mvcc::key_in,
+        mvcc::{MvccStore, View, key_in},
+        prefix_quota::PrefixQuotaChange,
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, META,
-        SCHEDULED_COMPACTION,
+        PREFIX_QUOTAS, SCHEDULED_COMPACTION,
     },
     error::{EtcdFileError, Result, damaged},
 };
 use quorate_storage::{
     backend::{
-        Batch, Compressor, Durable, Table, Version,
+        self, Backend, Batch, Compressor, Durable, Table, Version,
         table::{self, meta},
     },
     bbolt::{Database, ReadAt},
@@ -65,6 +67,44 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
         if compact >= 0 { batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes()) } else { Ok(()) }
     })?;
     Ok(revision)
+}
+
+/// Returns the prefix quotas of a file.
+pub fn prefix_quotas(file: &Database<impl ReadAt>) -> Result<Vec<Quota>> {
+    let mut quotas = Vec::new();
+    let Some(mut rows) = file.bucket(PREFIX_QUOTAS)? else { return Ok(quotas) };
+    while let Some((key, value)) = rows.next()? {
+        let quota = Quota::decode(value).ok().filter(|quota| quota.prefix == key);
+        quotas.push(quota.ok_or_else(|| damaged(PREFIX_QUOTAS, key, "its value is not the quota of this prefix"))?);
+    }
+    Ok(quotas)
+}
+
+/// Adds prefix quotas to a store that has all its keys.
+///
+/// Their usage is counted again, because etcd keeps their bucket while it changes the keys.
+pub fn add_prefix_quotas(quotas: Vec<Quota>, store: Arc<dyn Durable>) -> backend::Result<()> {
+    if quotas.is_empty() {
+        return Ok(());
+    }
+    let keys = MvccStore::open(Arc::new(Backend::open(Arc::clone(&store))?))?;
+    for quota in quotas {
+        let quota = PrefixQuotaChange::count(quota, &View::new(keys.backend().state(), keys.current_revision()))?.quota;
+        store.commit(&mut |batch| batch.put(Table::Quota, &quota.prefix, &quota.encode_to_vec()))?;
+    }
+    Ok(())
+}
+
+/// Adds the empty record by which etcd raises the revision of a database. etcd's tools take the
+/// revision of a backup from its last record.
+///
+/// Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
+pub fn add_empty_record(batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
+    let (revision, mut key, mut value) = (Revision::new(revision, 0), Vec::new(), Vec::new());
+    table::index_key(&[], revision, &mut key);
+    Version { create: 0, version: 0, lease: 0, tombstone: false, value_bytes: Some(0) }.encode(&mut value);
+    batch.append(Table::Record, revision.record_key(false).as_ref(), &[])?;
+    batch.put(Table::Index, &key, &value)
 }
 
 /// Returns the compact revision, or -1.

@@ -15,7 +15,7 @@
 //!                  scheduledCompactRev, finished..      revisions as in `key`
 //! ```
 //!
-//! Integers are big-endian.
+//! Integers are big-endian. If there are prefix quotas, the bucket `quorate_prefix_quotas` has them.
 //!
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets
@@ -34,7 +34,7 @@ mod tests;
 
 pub use error::EtcdFileError;
 pub use export::{ForNewCluster, copy, export, member_json};
-pub use import::{compact_revision, import, users};
+pub use import::{add_empty_record, add_prefix_quotas, compact_revision, import, prefix_quotas, users};
 pub use inspect::{
     FileHash, FilePosition, FileStatus, attached_keys, check_version, for_each_record, hash_kv_of_file, leases, position_of_file,
     status_of_file,

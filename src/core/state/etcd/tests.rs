@@ -3,13 +3,16 @@
 use std::{io::Read, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
 use flate2::read::GzDecoder;
+use quorate_proto::storage::Quota;
 use serde_json::{Value, json};
 
-use super::{EtcdFileError, FileHash, FileStatus, export, hash_kv_of_file, import, status_of_file};
+use super::{EtcdFileError, FileHash, FileStatus, add_prefix_quotas, export, hash_kv_of_file, import, status_of_file};
 use crate::{
     lease::Lessor,
     mvcc::{MvccStore, hash_kv},
+    prefix_quota::PrefixQuotas,
 };
 use quorate_storage::{
     backend::{Backend, Durable, DurableRead, Table},
@@ -87,6 +90,18 @@ fn records_that_etcd_cannot_have_written_are_refused() {
     assert!(is_refused(&[(2, 0, false, &put), (2, 0, true, key)]), "one revision twice");
     assert!(is_refused(&[(2, u32::MAX, false, &put)]), "the highest sub revision");
     assert!(is_refused(&[(2, 0, false, &[revision, key].concat())]), "the key is not the first field");
+}
+
+#[test]
+fn exceeded_prefix_quota_is_counted_again_and_refuses_only_growth() {
+    let disk = imported(&unpacked(PLAIN));
+    let open = || MvccStore::open(Arc::new(Backend::open(Arc::clone(&disk)).unwrap())).unwrap();
+    let key = Bytes::from(STANDARD.decode(answers(PLAIN_ANSWERS)["keys"][1]["key"].as_str().unwrap()).unwrap());
+    add_prefix_quotas(vec![Quota { prefix: key.clone(), bytes_max: 1, ..Quota::default() }], Arc::clone(&disk)).unwrap();
+    let quotas = PrefixQuotas::load(&*disk.read().unwrap()).unwrap();
+    assert!(quotas.iter().all(|quota| quota.bytes > quota.bytes_max));
+    let allows = |size| quotas.check(&open(), || [(key.clone(), size)].into()).unwrap().is_ok();
+    assert_eq!([None, Some(0), Some(10_000_000)].map(allows), [true, true, false]);
 }
 
 /// etcd → our tables → etcd's format → our tables.

@@ -75,7 +75,8 @@ pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, 
         while let Some((long, version)) = long.next_if(|(long, _)| *long.key < *key) {
             counter.count_long(long, version)?;
         }
-        if revision <= view.upper() {
+        // Only the record that raises the revision in a restore has no key.
+        if revision <= view.upper() && !key.is_empty() {
             let is_newest = replace(&mut previous, escaped) != escaped;
             counter.count(key, is_newest, revision, version)?;
         }
