@@ -14,6 +14,8 @@
 
 mod unary;
 
+pub use unary::Encoded;
+
 /// Keys, values and events.
 pub mod mvccpb {
     tonic::include_proto!("mvccpb");

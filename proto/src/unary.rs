@@ -8,13 +8,19 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 use tonic::{
     Request, Response, Status,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
+    codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
     codegen::BoxFuture,
     server::UnaryService,
 };
 
 /// The codec for messages that are already encoded.
-pub(crate) struct Encoded;
+#[derive(Clone, Copy)]
+pub struct Encoded;
+
+/// Buffers begin small, because most messages are, and the gRPC proxy may have many idle streams.
+fn small_buffers() -> BufferSettings {
+    BufferSettings::new(256, 32 * 1024)
+}
 
 /// A method of a server that takes and returns encoded messages.
 pub(crate) struct Method(Box<dyn FnMut(Request<Bytes>) -> EncodedResponse + Send>);
@@ -83,6 +89,10 @@ impl Encoder for Encoded {
         buffer.put_slice(&message);
         Ok(())
     }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffers()
+    }
 }
 
 impl Decoder for Encoded {
@@ -91,5 +101,9 @@ impl Decoder for Encoded {
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffers()
     }
 }

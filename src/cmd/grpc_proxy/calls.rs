@@ -4,6 +4,7 @@ use std::{future::ready, sync::Arc, time::Instant};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use quorate_proto::Encoded;
 use tonic::{
     Request, Response, Status, Streaming,
     body::Body,
@@ -16,7 +17,7 @@ use super::{
     registry,
     upstream::{for_client, only_message},
     watch,
-    wire::{Call, Responses, Unchanged},
+    wire::{Call, Responses},
 };
 
 /// The gRPC packages that are forwarded. Others are refused, because the proxy could not add the
@@ -31,7 +32,7 @@ const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 pub(crate) async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
     let (request_bytes_max, _) = proxy.flags.message_limits();
     let method = Method { proxy, path: request.uri().path().to_owned() };
-    Grpc::new(Unchanged)
+    Grpc::new(Encoded)
         .max_decoding_message_size(request_bytes_max.saturating_add(OVERSIZE_BYTES))
         .streaming(method, request)
         .await

@@ -18,6 +18,7 @@ use futures_util::{
     stream::{self, BoxStream, FuturesUnordered},
 };
 use parking_lot::Mutex;
+use quorate_proto::Encoded;
 use quorate_proto::etcdserverpb::{MemberListResponse, StatusResponse};
 use rand::seq::SliceRandom;
 use tokio::{
@@ -33,7 +34,7 @@ use tonic::{
 
 use super::{
     flags::Flags,
-    wire::{Call, MEMBER_LIST, REQUIRE_LEADER, Unchanged, decode},
+    wire::{Call, MEMBER_LIST, REQUIRE_LEADER, decode},
 };
 use crate::cmd::support::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_error};
 use quorate_core::security::tls::connect::Connector;
@@ -208,7 +209,7 @@ impl MemberConnections {
         };
         client.ready().await.map_err(|error| Status::from_error(error.into()))?;
         let request = Request::from_parts(call.metadata.clone(), Extensions::new(), Requests(requests));
-        Ok(client.streaming(request, path, Unchanged).await?.into_inner())
+        Ok(client.streaming(request, path, Encoded).await?.into_inner())
     }
 
     /// Checks that the member answers, votes and has a leader.

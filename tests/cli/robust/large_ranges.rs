@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
 use tokio::time::timeout;
 
 use super::stalled_clients::{call, connection, framed};
-use crate::common::{Cluster, DEADLINE, LONG_ELECTION_TIMEOUT, put, range_all, wait_until};
+use crate::common::{Cluster, DEADLINE, LONG_ELECTION_TIMEOUT, put, range_all, storage::run, wait_until};
 
 const MIB: u64 = 1 << 20;
 
@@ -34,9 +34,11 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
     }
     let revision = put(&mut c, "last", "").await;
     c.kv.compact(CompactionRequest { revision, physical: false }).await.unwrap();
-    // Writes and flushes the compaction. It must not delete what the response needs.
+    // `du` flushes the compaction. It must not delete what the response needs.
     put(&mut c, "after", "").await;
-    c.maintenance.defragment(DefragmentRequest {}).await.unwrap();
+    run(&cluster, "du").await.unwrap();
+    let mut maintenance = c.maintenance.clone();
+    let defragmenting = tokio::spawn(async move { maintenance.defragment(DefragmentRequest {}).await });
     assert!(!member.log_text().contains(COMPACTED), "the sweep waits for the response");
 
     let (mut answer, mut bytes) = (answer.into_body(), BytesMut::new());
@@ -54,6 +56,7 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
     }
     put(&mut c, "again", "").await;
     wait_until("the sweep ends", async || member.log_text().contains(COMPACTED)).await;
+    timeout(DEADLINE, defragmenting).await.expect("the defragmentation follows the sweep").unwrap().unwrap();
 }
 
 /// Regression: a response waited for the memory that it used itself. Its client got nothing and was

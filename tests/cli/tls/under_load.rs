@@ -27,7 +27,7 @@ use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 use tonic::Streaming;
 
 use crate::common::{
-    Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, pause_load, put, range_all,
+    Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, pause_load, put, range_all, retry,
     tls::{Authority, Files, Leaf, authority::Issued, dial},
     wait_until,
 };
@@ -272,7 +272,8 @@ impl World {
         let tls = self.probe.client();
         for port in &self.ports {
             let what = format!("{what} at {port:?}");
-            wait_until(&what, async || port.try_request(&tls).await.is_ok() == is_accepted).await;
+            // A request can get lost if the server rejects its connection just after the handshake.
+            retry(&what, async || (port.try_request(&tls).await.is_ok() == is_accepted).then_some(())).await;
         }
     }
 

@@ -10,6 +10,7 @@
 //!   the process. No wrong data is returned.
 
 mod environment;
+mod estimate;
 mod packing;
 mod read;
 mod read_ahead;
@@ -26,6 +27,7 @@ use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
+pub use self::estimate::SizeEstimate;
 use self::{
     environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
     packing::Packing,

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{Batch, Durable, DurableRead, Result, Sizes, Table, pages};
+use super::super::{Batch, Durable, DurableRead, Result, Sizes, Table, pages};
 
 /// A store that keeps nothing, and adds up the space of the rows that it is given. It cannot be read.
 #[derive(Default)]
