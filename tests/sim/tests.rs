@@ -145,9 +145,9 @@ fn scenarios_have_no_findings() {
     on_all_cores(Scenario::ALL, |scenario| {
         let simulator = Simulator::default();
         let mut occurrences = 0;
-        // More seeds only if the event is rare. Seed 0 is left out, because its runs are among the longest.
-        for seed in 1..=runs + 20 {
-            if seed > runs && occurrences > 0 {
+        // More seeds only if the event is rare. Seed 0 comes late, because its runs are among the longest.
+        for (done, seed) in (0..).zip((1..=runs).chain([0]).chain(runs + 1..runs + 60)) {
+            if done >= runs && occurrences > 0 {
                 break;
             }
             let report = simulator.run(&Options { scenario: Some(scenario), ..Options::seed(seed) });
