@@ -164,6 +164,9 @@ fn log_lines(text: &str) -> Vec<Value> {
 /// Runs `serve` with only these arguments and environment variables.
 fn serve(args: &[&str], variables: &[(&str, &str)]) -> Exit {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    // The checkout may have a data directory from `quorate serve`, on which the server would start.
+    let empty = tempfile::tempdir().unwrap();
+    command.current_dir(empty.path());
     command.arg("serve").args(args).env_clear().envs(variables.iter().copied()).stdin(Stdio::null());
     let Output { status, stdout, stderr } = command.output().unwrap();
     Exit { code: status.code(), stdout: String::from_utf8(stdout).unwrap(), stderr: String::from_utf8(stderr).unwrap() }
