@@ -1,6 +1,12 @@
 //! `cas`: writes a key if it is in the expected state.
 
-use super::support::{context::Session, error::CliError, key, keys::requests, output::row};
+use super::support::{
+    context::Session,
+    error::CliError,
+    key,
+    keys::{requests, ttl},
+    output::row,
+};
 use quorate_proto::etcdserverpb::{
     Compare,
     compare::{CompareTarget, TargetUnion},
@@ -56,10 +62,11 @@ impl Args {
         };
         let exists = !self.if_absent && self.if_mod_rev != Some(0);
         let writes = if self.dry_run { Vec::new() } else { vec![requests::set_value(&key, value, exists)] };
-        let reply = requests::run_if(client, vec![compare], writes).await?;
-        if !reply.succeeded {
-            return Err(requests::conflict(client, &key).await);
-        }
+        let write = async {
+            let reply = requests::run_if(client, vec![compare], writes).await?;
+            if reply.succeeded { Ok(reply) } else { Err(requests::conflict(client, &key).await) }
+        };
+        let reply = if exists && !self.dry_run { ttl::warn_of_write(client, &key, write).await } else { write.await }?;
         let text = if self.dry_run { "The condition holds; nothing was written" } else { "OK" };
         output.result(text, row!["revision" => reply.header.unwrap_or_default().revision, "written" => !self.dry_run])
     }

@@ -6,7 +6,7 @@ use super::support::{
     error::{CliError, Kind, note},
     gotext::quote,
     key,
-    keys::{requests, text_diff},
+    keys::{requests, text_diff, ttl},
     output::{self, Decode, row},
     signals::Signals,
 };
@@ -49,7 +49,8 @@ impl Args {
         if self.dry_run {
             return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
         }
-        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| keep(&mut file, error))?;
+        let saved = ttl::warn_of_write(client, &old.key, save(client, &old, new, &file, endpoints)).await;
+        let revision = saved.map_err(|error| keep(&mut file, error))?;
         output.result("OK", row!["revision" => revision, "written" => true])
     }
 }

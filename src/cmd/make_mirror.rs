@@ -18,7 +18,9 @@ use super::{
         context::Context,
         error::{CliError, Kind, note},
         gotext::parse_bool,
-        key, output, rpc_error,
+        key,
+        keys::ttl,
+        output, rpc_error,
         watcher::{Watch, Watcher},
     },
 };
@@ -30,6 +32,9 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Time between two reports of the number of copied changes.
 /// Source: etcd 3.7, `etcdctl/ctlv3/command/make_mirror_command.go`.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Time between two checks for TTLs of the HTTP keys API.
+const TTL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Copy keys to another cluster, and keep copying their changes
 ///
@@ -126,6 +131,7 @@ impl Args {
         tokio::select! {
             failure = Box::pin(copying) => failure,
             failure = mirror.report() => failure,
+            failure = mirror.warn_of_ttls() => failure,
         }
     }
 }
@@ -210,6 +216,15 @@ impl Mirror {
             self.copied.set(self.copied.get() + part.len());
         }
         Ok(())
+    }
+
+    /// Warns once, when a key with a TTL appears. It never returns.
+    async fn warn_of_ttls(&self) -> Result<(), CliError> {
+        // Errors of the source are left to the copy, which waits for it or fails.
+        while !ttl::warn_of_copied_prefix(&self.source, &self.prefix).await.unwrap_or(false) {
+            tokio::time::sleep(TTL_INTERVAL).await;
+        }
+        std::future::pending().await
     }
 
     async fn report(&self) -> Result<(), CliError> {

@@ -75,11 +75,12 @@ pub(crate) const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.1";
-/// The version that members report to each other. Builds without the suffix do not know prefix
-/// quotas, downgrades and repairs.
-pub(crate) const PEER_VERSION: &str = "3.7.1+2";
+/// The version that members report to each other. Its suffix is the newest format of the replicated
+/// state that the build knows.
+pub const PEER_VERSION: &str = "3.7.1+3";
 pub(crate) use quorate_state::membership::CLUSTER_VERSION;
 
+const _: () = assert!(quorate_state::membership::FORMAT == 3, "PEER_VERSION ends with the format");
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
 const _: () = assert!(WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN);
 const _: () = assert!(WATCH_QUEUE_BYTES <= WATCH_QUEUES_BYTES);

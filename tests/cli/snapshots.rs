@@ -25,7 +25,7 @@ pub async fn restored(snapshot: &Path, size: usize) -> Cluster {
 }
 
 #[tokio::test]
-async fn restored_clusters_have_the_data_of_the_snapshot() {
+pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
     clients.lease.lease_grant(LeaseGrantRequest { id: LEASE, ttl: 3600 }).await.unwrap();

@@ -69,6 +69,7 @@ impl AppliedLog {
             | Command::Alarm(_)
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
+            | Command::Format(_)
             | Command::MemberAttributes(_)
             | Command::MemberUpdate(_) => LoggedCommand::Nothing,
         };

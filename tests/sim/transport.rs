@@ -100,7 +100,7 @@ impl Transport for SimulatedTransport {
     }
 
     fn version_of(&self, member: u64) -> Option<String> {
-        self.links.lock().ever_connected.contains(&member).then(|| limits::SERVER_VERSION.to_owned())
+        self.links.lock().ever_connected.contains(&member).then(|| limits::PEER_VERSION.to_owned())
     }
 }
 

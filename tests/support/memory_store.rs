@@ -36,7 +36,7 @@ impl Durable for MemoryStore {
     fn sizes(&self) -> Result<Sizes> {
         let tables = self.tables.read();
         let bytes = tables.iter().flatten().map(|(key, value)| (key.len() + value.len()) as u64).sum();
-        Ok(Sizes { allocated: bytes, in_use: bytes })
+        Ok(Sizes { allocated: bytes, in_use: bytes, charged: bytes })
     }
 }
 

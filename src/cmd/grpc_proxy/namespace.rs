@@ -24,7 +24,7 @@ impl Namespace {
     pub(crate) fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
-            "Range" | "RangeStream" => {
+            "Range" | "RangeStream" | "Expiring" => {
                 edit(&message, |range: &mut RangeRequest| self.add_if_given(&mut range.key, &mut range.range_end))
             }
             "Put" => edit(&message, |put: &mut PutRequest| self.add_if_given(&mut put.key, &mut Bytes::new())),

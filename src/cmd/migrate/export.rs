@@ -58,7 +58,11 @@ impl Args {
                 Export::Backup(path)
             }
         };
-        export(&from, &cluster, &data_dir).map_err(failure)?;
+        if export(&from, &cluster, &data_dir).map_err(failure)? {
+            note(
+                "Warning: a key or directory has a TTL of the HTTP keys API. etcd ignores it, so these keys do not expire there",
+            );
+        }
         let path = data_dir.display();
         note(format_args!("wrote {path}, for member {:x} of the etcd cluster {:x}", cluster.own, cluster.cluster_id));
         Ok(())

@@ -1,5 +1,5 @@
-//! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, and
-//! the repair of members.
+//! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, the
+//! TTLs of the v2 API, and the repair of members.
 
 use std::{panic::resume_unwind, thread, time::Duration};
 
@@ -7,8 +7,8 @@ use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::alarm_request::AlarmAction,
     storage::{
-        ActivityRequest, ActivityResponse, ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest,
-        UsageResponse, storage_server,
+        ActivityRequest, ActivityResponse, ExpiringRequest, ExpiringResponse, ListQuotasRequest, Quota, Quotas, RepairRequest,
+        RepairResponse, UsageRequest, UsageResponse, storage_server,
     },
 };
 use tonic::{Request, Response, Status};
@@ -27,8 +27,11 @@ use crate::{
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
+    key_range::KeyRange,
+    membership::format_of,
     mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
+    tree::Scope,
 };
 use quorate_storage::backend::BackendError;
 
@@ -91,7 +94,7 @@ fn count_in_halves(store: &MvccStore, view: &View, prefix: &Bytes, depth: usize)
 
 /// Refuses a command that a member of an earlier build would stop at, or ignore.
 pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
-    let is_old = |id| server.transport.version_of(id).is_some_and(|version| !version.contains('+'));
+    let is_old = |id| server.transport.version_of(id).is_some_and(|version| format_of(&version) < 2);
     match server.members().iter().find(|member| is_old(member.id)) {
         Some(old) => {
             Err(Status::failed_precondition(format!("quorate: member {:x} runs an earlier build; upgrade it first", old.id)))
@@ -147,6 +150,21 @@ impl storage_server::Storage for ExtensionsService {
         credentials.require_root(&self.server).await?;
         self.server.linearizable().await?;
         Ok(self.quotas())
+    }
+
+    async fn expiring(&self, request: Request<ExpiringRequest>) -> Result<Response<ExpiringResponse>, Status> {
+        let (credentials, ExpiringRequest { key, range_end }) = accept_request(&self.server, request)?;
+        let server = self.server.clone();
+        server.linearizable().await?;
+        credentials.authorize(&server, |auth, author| auth.check_range(author, &key, &range_end)).await?;
+        let (range, turn) = (KeyRange::new(&key, &range_end), admit_long_read(&server, &credentials).await?);
+        run_blocking(move || {
+            let _turn = turn;
+            let ((key, directory), _) =
+                read_result(&server, server.state.tree.read_at(0, Scope::ALL, |tree| tree.expiring(&range)))?;
+            Ok(Response::new(ExpiringResponse { key, directory }))
+        })
+        .await
     }
 
     async fn repair(&self, request: Request<RepairRequest>) -> Result<Response<RepairResponse>, Status> {

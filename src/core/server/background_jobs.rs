@@ -10,7 +10,7 @@
 //! On the leader:
 //! - expire leases ([`leases::expiry`](super::leases::expiry)), every 250 ms;
 //! - replicate the remaining time of long leases, every 5 minutes;
-//! - decide the cluster version.
+//! - decide the cluster version, and raise the format.
 
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ use super::{
         checkpoints::{clear_outdated_checkpoints, run_lease_checkpoints},
         expiry::run_lease_expiry,
     },
+    members::format::raise_format,
     unavailable::Unavailable,
 };
 use crate::limits;
@@ -61,6 +62,9 @@ async fn run_cluster_version(server: &ServerHandle) {
     loop {
         ticks.tick().await;
         decide_cluster_version(server).await;
+        if server.is_leader() {
+            raise_format(server).await;
+        }
     }
 }
 

@@ -149,6 +149,9 @@ impl ServerHandle {
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
+        if self.state.forges_record(&command) {
+            return Ok(Err(Refusal::ReservedKey));
+        }
         let permit = self.admit_write(&command, queue).await.inspect_err(|_| self.metrics.writes_refused.inc())?;
         let author = author.clone();
         // A live migration is exempt from the size limit: a copied record is a few bytes larger

@@ -2,6 +2,8 @@
 //!
 //! The usage is replicated with each prefix quota and updated by each write, so all members refuse
 //! the same writes. The proposing member counts the existing keys, because that may take seconds.
+//!
+//! A directory of the [tree](crate::tree) counts like a key with its path and an empty value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +15,9 @@ use crate::{
     key_range::KeyRange,
     mvcc::{MvccStore, Revision, RevisionChanges, View, key_in},
     refusal::{PrefixQuotaRefusal, Refusal},
+    tree::Records,
 };
-use quorate_storage::backend::{BackendError, DurableRead, Result, Table};
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 /// The number of prefix quotas is limited, because each written key is compared with all of them.
 const QUOTAS_MAX: usize = 256;
@@ -41,6 +44,11 @@ impl PrefixQuotaChange {
             add(&mut quota, &key, None, Some(view.value_bytes(&found)?));
         }
         Ok(Self { quota, counted_at: view.upper().main })
+    }
+
+    /// Adds the directories that exist now.
+    pub(crate) fn add_directories(&mut self, records: &Records) {
+        records.counted_directories(&self.quota.prefix).iter().for_each(|path| add_directory(&mut self.quota, path, true));
     }
 
     /// Adds the changes up to the revision of `view`. `counted_at` must not be compacted.
@@ -84,7 +92,12 @@ impl PrefixQuotas {
 
     /// Sets or removes a prefix quota. Refused with [`Refusal::Compacted`] if the usage was counted
     /// at a revision that is compacted now, or with a [`PrefixQuotaRefusal`].
-    pub fn change(&mut self, mut change: PrefixQuotaChange, store: &MvccStore) -> Result<std::result::Result<(), Refusal>> {
+    pub fn change(
+        &mut self,
+        mut change: PrefixQuotaChange,
+        store: &MvccStore,
+        records: &Records,
+    ) -> Result<std::result::Result<(), Refusal>> {
         let state = store.backend().state();
         let prefix = Bytes::copy_from_slice(&change.quota.prefix);
         if (change.quota.keys_max, change.quota.bytes_max) == (0, 0) {
@@ -95,6 +108,7 @@ impl PrefixQuotas {
             return Ok(Err(Refusal::Compacted));
         }
         change.catch_up(&View::new(state.clone(), store.current_revision()))?;
+        change.add_directories(records);
         let quota = Quota { prefix: prefix.clone(), ..change.quota };
         if let Err(refusal) = self.check_setting(&quota) {
             return Ok(Err(refusal.into()));
@@ -115,9 +129,16 @@ impl PrefixQuotas {
         check_limits(quota).map_err(|_| PrefixQuotaRefusal::BelowUsage)
     }
 
-    /// Checks that writes fit into the prefix quotas; `plan` is called only if there are any.
+    /// Checks that writes and changes of `directories` fit into the prefix quotas; `plan` is called
+    /// only if there are any.
+    ///
     /// Refused with [`PrefixQuotaRefusal::TooManyKeys`] or [`PrefixQuotaRefusal::TooManyBytes`].
-    pub fn check(&self, store: &MvccStore, plan: impl FnOnce() -> PlannedWrites) -> Result<std::result::Result<(), Refusal>> {
+    pub fn check(
+        &self,
+        store: &MvccStore,
+        plan: impl FnOnce() -> PlannedWrites,
+        directories: &[(Bytes, bool)],
+    ) -> Result<std::result::Result<(), Refusal>> {
         if self.0.is_empty() {
             return Ok(Ok(()));
         }
@@ -127,6 +148,11 @@ impl PrefixQuotas {
             let before = size_at(&view, &key, view.upper().main)?;
             for quota in self.covering(&key) {
                 add(after.entry(quota.prefix.clone()).or_insert_with(|| at_least_usage(quota)), &key, before, size);
+            }
+        }
+        for (path, is_created) in directories {
+            for quota in self.covering(path) {
+                add_directory(after.entry(quota.prefix.clone()).or_insert_with(|| at_least_usage(quota)), path, *is_created);
             }
         }
         Ok(after.values().try_for_each(check_limits).map_err(Refusal::from))
@@ -151,6 +177,17 @@ impl PrefixQuotas {
         }
         changed.iter().for_each(|prefix| state.active.put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec()));
         Ok(())
+    }
+
+    /// Updates the usage for directories that were created (`true`) or deleted.
+    pub(crate) fn record_directories(&mut self, directories: &[(Bytes, bool)], out: &Generation) {
+        for (prefix, quota) in &mut self.0 {
+            let mut covered = directories.iter().filter(|(path, _)| path.starts_with(prefix)).peekable();
+            if covered.peek().is_some() {
+                covered.for_each(|(path, is_created)| add_directory(quota, path, *is_created));
+                out.put_small(Table::Quota, prefix, &quota.encode_to_vec());
+            }
+        }
     }
 
     fn covering(&self, key: &[u8]) -> impl Iterator<Item = &Quota> {
@@ -179,6 +216,10 @@ fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
 fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
     let found = view.newest_at(key, Revision::new(main, u32::MAX))?.filter(|found| !found.version.tombstone);
     found.map(|found| view.value_bytes(&found)).transpose()
+}
+
+fn add_directory(quota: &mut Quota, path: &[u8], is_created: bool) {
+    add(quota, path, (!is_created).then_some(0), is_created.then_some(0));
 }
 
 /// Adds the change of one key to the usage.

@@ -35,6 +35,9 @@ pub enum Refusal {
     Migration(#[from] MigrationRefusal),
     #[error(transparent)]
     Quota(#[from] PrefixQuotaRefusal),
+    /// The key has the name of a record of the tree, and the cluster still stores those as keys.
+    #[error("the key is reserved")]
+    ReservedKey,
     /// Too few undamaged voters would be left for a quorum.
     #[error("too many damaged members")]
     TooManyDamaged,

@@ -35,8 +35,9 @@ use super::{
 };
 
 /// Version of the directory layout that this program writes.
-/// Since 2, records may be compressed. Since 3, they may be in a second tree.
-const LAYOUT: u32 = 3;
+/// Since 2, records may be compressed. Since 3, they may be in a second tree. Since 4, the state
+/// has a table for the v2 API and counts the size of its records.
+const LAYOUT: u32 = 4;
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -53,3 +53,19 @@ async fn gaps_of_compacted_records_are_reused() {
     compact_all(&mut clients).await;
     wait_until("the pages are full", async || clients.status().await.unwrap().db_size_in_use < full + full / 6).await;
 }
+
+/// Regression: the index counted for the space quota, so that small keys filled it much earlier than in etcd.
+#[tokio::test]
+async fn quota_holds_as_many_small_keys_as_in_etcd() {
+    // etcd 3.7.5 needs 188 bytes for each of these keys.
+    let (quota, in_etcd) = (2_000_000, 2_000_000 / 188);
+    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={quota}"), "--compression=false"]).await;
+    let (mut clients, mut keys) = (cluster.clients().await, 0);
+    let pair = |number: u32| put_op(format!("/{:070x}", number.reverse_bits()), [1; 50]);
+    while keys < 2 * in_etcd && txn(&mut clients, (keys..keys + 50).map(pair)).await.is_ok() {
+        keys += 50;
+    }
+    assert_eq!(alarms(&mut clients).await.unwrap().len(), 1);
+    assert!((in_etcd - 100..in_etcd + in_etcd / 10).contains(&keys), "{keys} keys, {in_etcd} in etcd");
+    assert!(clients.status().await.unwrap().db_size_in_use > quota);
+}

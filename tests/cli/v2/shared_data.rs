@@ -4,7 +4,14 @@ use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest};
 use serde_json::json;
 
 use super::{Client, children, event, summary};
-use crate::common::{Cluster, http::call, put, range_all};
+use crate::common::{
+    Cluster, ServerCommand,
+    command::{output, quorate, stdout},
+    http::call,
+    put, range_all,
+    storage::run,
+    wait_until,
+};
 
 #[tokio::test]
 async fn v3_keys_form_a_tree() {
@@ -24,7 +31,7 @@ async fn v3_keys_form_a_tree() {
     assert_eq!((&stored.value[..], stored.mod_revision), (&[0xff][..], index));
     client.ask("DELETE", "/a?recursive=true", "").await;
     let left: Vec<_> = range_all(&mut v3).await.unwrap().kvs.into_iter().map(|kv| kv.key).collect();
-    assert_eq!(left, ["!v2/write", "plain"]);
+    assert_eq!(left, ["plain"]);
 }
 
 #[tokio::test]
@@ -74,4 +81,85 @@ async fn quota_and_alarms_apply() {
     assert_eq!(client.ask("DELETE", "/a/b", "").await.0, 200);
     call(&client.endpoint, "/v3/maintenance/alarm", &[], &json!({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})).await;
     assert_eq!(client.ask("DELETE", "/a?dir=true", "").await.1["cause"], "etcdserver: corrupt cluster");
+}
+
+/// Runs a command that must succeed, and returns whether it has warned of a TTL.
+async fn warns_of_ttl(cluster: &Cluster, args: &[&str]) -> bool {
+    let output = output(&mut quorate(&cluster.endpoints(), args)).await;
+    assert!(output.status.success(), "{args:?}: {output:?}");
+    String::from_utf8_lossy(&output.stderr).contains("TTL of the HTTP keys API")
+}
+
+#[tokio::test]
+async fn commands_that_lose_a_ttl_warn() {
+    let cluster = Cluster::single().await;
+    let client = Client::of(&cluster.members[0]);
+    let forms =
+        [("/plain/a", ""), ("/file/a", "ttl=1000"), ("/dir", "dir=true&ttl=1000"), ("/dir/sub/a", ""), ("/was/a", "ttl=1000")];
+    for (key, form) in forms {
+        client.put(key, form).await;
+    }
+    put(&mut cluster.clients().await, "/was/a", "permanent").await;
+    let [backup, for_etcd] = ["backup.db", "etcd"].map(|name| cluster.dir().join(name).display().to_string());
+    for (line, warns) in [
+        ("cp -r /plain /1", false),
+        ("cp -r /was /2", false),
+        ("cp -r /file /3", true),
+        ("cp /file/a /4", true),
+        ("cp -r /dir/sub /5", true),
+        ("export /plain/", false),
+        ("export /di", true),
+        ("export", true),
+        ("cas /dir/sub/a new --if-value=", false),
+        (&format!("snapshot save {backup}"), false),
+        (&format!("migrate export {backup} --data-dir={for_etcd}"), true),
+        ("mv /dir/sub/a /6", true),
+        ("cas /file/a new --if-value=", true),
+        ("cp /file/a /7", false),
+    ] {
+        assert_eq!(warns_of_ttl(&cluster, &line.split(' ').collect::<Vec<_>>()).await, warns, "{line}");
+    }
+}
+
+/// Regression test: a user who could write below `!v2/` made the server delete any key.
+#[tokio::test]
+async fn keys_with_the_names_of_records_delete_nothing_also_after_a_restore() {
+    let mut cluster = Cluster::single().await;
+    let mut v3 = cluster.clients().await;
+    assert_eq!(put(&mut v3, "/secret", "kept").await, 2);
+    // This was the record for "revision 2 of this key has expired".
+    put(&mut v3, "!v2/ttl/secret", "\x08\x01\x10\x02").await;
+    let backup = cluster.dir().join("backup.db");
+    run(&cluster, &format!("snapshot save {}", backup.display())).await.unwrap();
+    let restored = crate::snapshots::restored(&backup, 1).await;
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+    for cluster in [cluster, restored] {
+        let client = Client::of(&cluster.members[0]);
+        let witness = client.put("/witness", "ttl=1").await;
+        assert_eq!(summary(&client.event_from("/", witness + 1).await), "expire /witness");
+        let keys: Vec<_> = range_all(&mut cluster.clients().await).await.unwrap().kvs.into_iter().map(|kv| kv.key).collect();
+        assert_eq!(keys, ["!v2/ttl/secret", "/secret"]);
+    }
+}
+
+#[tokio::test]
+async fn records_stay_keys_until_every_member_has_reported() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    cluster.members[0].start();
+    cluster.members[1].restart().await;
+    cluster.members[0].ready().await.unwrap();
+    let client = Client::of(&cluster.members[0]);
+    client.put("/empty", "dir=true&ttl=1000").await;
+    let endpoint = [cluster.members[0].endpoint()];
+    let keys = async || stdout(&mut quorate(&endpoint, &["get", "", "--prefix", "--keys-only"])).await;
+    assert!(keys().await.contains("!v2/dir/empty"));
+    let forged = output(&mut quorate(&endpoint, &["put", "!v2/ttl/secret", ""])).await;
+    assert!(String::from_utf8_lossy(&forged.stderr).contains("is reserved until all members"), "{forged:?}");
+
+    cluster.members[2].restart().await;
+    wait_until("the records have left the keys", async || keys().await.is_empty()).await;
+    for member in &cluster.members {
+        assert!(Client::of(member).get("/empty?quorum=true").await["node"]["expiration"].is_string());
+    }
 }

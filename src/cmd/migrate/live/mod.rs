@@ -20,6 +20,7 @@ mod tests;
 
 use std::{path::PathBuf, time::Duration};
 
+use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::cmd::support::{
@@ -27,6 +28,7 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     gotext::parse_duration,
+    keys::ttl,
     output,
     signals::Signals,
     terminal,
@@ -134,6 +136,7 @@ impl Args {
         if copy.target.state.open || !copy.target.begin(self.finish).await? {
             return output::line("The migration is complete: the target is open for writes");
         }
+        ttl::warn_of_copied_prefix(copy.source.client(), &Bytes::new()).await?;
         let mut signals = Signals::listen()?;
         if self.finish {
             source_revision(&copy).await?;

@@ -8,6 +8,7 @@ use super::{
     progress,
     requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
     scan::Scan,
+    ttl,
 };
 use crate::cmd::support::{
     client::Client,
@@ -76,6 +77,7 @@ impl CopyArgs {
                 plan.push(row!["source" => Cell::Key(kv.key), "target" => Cell::Key(target)])?;
             }
         }
+        ttl::warn_of_copies(client, &range.key, &range.range_end).await?;
         if self.dry_run {
             return plan.end();
         }

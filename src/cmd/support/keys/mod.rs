@@ -1,4 +1,4 @@
-//! What the commands for many keys share, such as `ls`, `cp` and `export`. It uses only etcd's protocol.
+//! What the commands for many keys share, such as `ls`, `cp` and `export`. They work with etcd too.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -6,6 +6,7 @@
 //! | [`scan`] | reads a range in pages |
 //! | [`children`] | lists one level of the tree of keys |
 //! | [`copy`] | copies or renames keys |
+//! | [`ttl`] | warns when a TTL of the HTTP keys API is lost |
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
 
@@ -15,3 +16,4 @@ pub(crate) mod progress;
 pub(crate) mod requests;
 pub(crate) mod scan;
 pub(crate) mod text_diff;
+pub(crate) mod ttl;

@@ -84,13 +84,14 @@ pub enum ApiError {
     Receiving,
     DowngradeInProgress,
     TooManyDamaged,
+    ReservedKey,
     Quota(PrefixQuotaRefusal),
     Migration(MigrationRefusal),
 }
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 67] = [
+    pub const ALL: [Self; 68] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -158,6 +159,7 @@ impl ApiError {
         Self::Receiving,
         Self::DowngradeInProgress,
         Self::TooManyDamaged,
+        Self::ReservedKey,
     ];
 
     /// Returns the gRPC code and text.
@@ -241,6 +243,10 @@ impl ApiError {
             Self::TooManyDamaged => {
                 (FailedPrecondition, "quorate: a repair needs a quorum of healthy voters besides the repaired member")
             }
+            Self::ReservedKey => (
+                FailedPrecondition,
+                "quorate: this key below !v2/ is reserved until all members run a current build; start or upgrade them",
+            ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
             Self::Receiving => (
                 FailedPrecondition,
@@ -293,6 +299,7 @@ impl From<Refusal> for ApiError {
             Refusal::Receiving => Self::Receiving,
             Refusal::Quota(refusal) => Self::Quota(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
+            Refusal::ReservedKey => Self::ReservedKey,
             Refusal::Migration(refusal) => Self::Migration(refusal),
             Refusal::Auth(refusal) => refusal.into(),
         }

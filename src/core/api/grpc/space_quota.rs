@@ -50,7 +50,7 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
         return Space::Enough;
     }
     let (cost, in_memory) = (cost as u64, server.state.store.backend().unflushed_bytes() as u64);
-    let of_quota = server.limits.space_quota().saturating_sub(server.flush.disk_sizes().in_use.saturating_sub(uncounted as u64));
+    let of_quota = server.limits.space_quota().saturating_sub(server.flush.disk_sizes().charged.saturating_sub(uncounted as u64));
     let of_disk = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
     if cost >= of_quota {
         Space::QuotaFull

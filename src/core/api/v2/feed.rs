@@ -10,20 +10,16 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use prost::Message;
 use tokio::sync::mpsc;
 
 use crate::{
-    api::grpc::{blocking::run_blocking, reads::read_at},
+    api::grpc::{blocking::run_blocking, error::read_result},
     background::spawn_task,
     server::ServerHandle,
 };
 use quorate_state::{
-    mvcc::{View, key_in, value_of},
-    tree::{
-        path,
-        records::{LAST_WRITE, LastWrite},
-    },
+    mvcc::key_in,
+    tree::{Reader, Scope, path, records::LastWrite},
 };
 use quorate_storage::{backend::BackendError, revision::Revision};
 
@@ -103,7 +99,11 @@ impl Feed {
                 continue;
             }
             let feed = Arc::clone(&self);
-            match run_blocking(move || read_at(&feed.server, 0, |view| feed.read(view, next))).await {
+            match run_blocking(move || {
+                read_result(&feed.server, feed.server.state.tree.read_at(0, Scope::ALL, |tree| feed.read(tree, next)))
+            })
+            .await
+            {
                 Ok((true, revision)) => next = revision + 1,
                 _ => {
                     let mut table = self.table.lock();
@@ -123,20 +123,22 @@ impl Feed {
 
     /// Notifies the subscribers of the revisions from `next` on. Returns false if some are
     /// compacted.
-    fn read(&self, view: &View, next: i64) -> Result<bool, BackendError> {
+    fn read(&self, tree: Reader<'_>, next: i64) -> Result<bool, BackendError> {
         // This opens the read transaction now, so that a later compaction cannot affect the read.
-        view.disk()?;
+        tree.view.disk()?;
         if next < self.server.state.store.compact_revision() {
             return Ok(false);
         }
         // The keys of a revision often have the same directory. Its waits are notified once.
         let mut last_directory = (0, Bytes::new());
-        view.records(Revision::new(next, 0), |revision, _, record| {
+        tree.view.records(Revision::new(next, 0), |revision, _, record| {
             let key = key_in(record).unwrap_or_default();
-            if key == LAST_WRITE {
-                let write = LastWrite::decode(value_of(record, revision)?).unwrap_or_default();
+            if revision.sub == 0
+                && let Some(write) = tree.write_at(revision.main)
+            {
                 self.table.lock().notify_of_write(&write, revision.main);
-            } else if path::is_valid(key) {
+            }
+            if path::is_valid(key) {
                 let (file, mut table) = (Bytes::copy_from_slice(key), self.table.lock());
                 let directory = (revision.main, path::parents(&file).last().unwrap_or_default());
                 table.notify_at(&file, revision.main);
@@ -147,7 +149,7 @@ impl Feed {
             }
             Ok(true)
         })?;
-        Ok(true)
+        Ok(next >= tree.tree.records.read().oldest())
     }
 }
 

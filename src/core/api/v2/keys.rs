@@ -19,8 +19,8 @@ use crate::{
         audited,
         blocking::run_blocking,
         credentials::RequestCredentials,
-        error::{ApiError, unexpected_reply},
-        reads::{admit_large_response, admit_long_read, admit_short_read, read_at},
+        error::{ApiError, read_result, unexpected_reply},
+        reads::{admit_large_response, admit_long_read, admit_short_read},
         space_quota::{PUT_COST_BYTES, check_space},
     },
     security::{audit::Change, users::Caller},
@@ -106,7 +106,7 @@ async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, creden
     let author = credentials.caller(server).await?.author;
     let users = users_version(server);
     let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
-    let (body, index) = match read_at(server, 0, |view| Reader { view, scope }.file(&call.path))? {
+    let (body, index) = match read_result(server, server.state.tree.read_at(0, scope, |tree| tree.file(&call.path)))? {
         (Some(file), index) => (node_line(server, file), index),
         (None, _) => {
             let listing = Listing { server: server.clone(), path: call.path.clone(), recursive: parameters.recursive, scope };
@@ -151,8 +151,12 @@ impl Listing {
     /// Reads on a blocking thread. The thread holds `permit`, even if the client disconnects.
     async fn read_within<P: Send + 'static>(&self, bytes_max: usize, permit: P) -> Result<(Option<(Bytes, i64)>, P), Error> {
         let this = self.clone();
-        let read =
-            move || Ok((read_at(&this.server, 0, |view| this.json(Reader { view, scope: this.scope }, bytes_max))?, permit));
+        let read = move || {
+            Ok((
+                read_result(&this.server, this.server.state.tree.read_at(0, this.scope, |tree| this.json(tree, bytes_max)))?,
+                permit,
+            ))
+        };
         let ((json, index), permit) = run_blocking(read).await?;
         Ok((json.map_err(|refusal| Error::refused(refusal, index))?.map(|json| (json, index)), permit))
     }

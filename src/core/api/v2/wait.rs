@@ -28,12 +28,9 @@ use crate::{
 };
 use quorate_state::{
     auth::Author,
-    tree::{EventFilter, Scope},
+    tree::{EventFilter, HISTORY_REVISIONS, Scope},
 };
 
-/// Past revisions at which a wait may begin. An older `waitIndex` is refused. Source: etcd 3.4,
-/// `etcdserver/api/v2store/store.go`.
-const HISTORY_REVISIONS: i64 = 1000;
 /// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so
 /// its clients miss events.
 const STREAM_ENDS_AFTER: Duration = Duration::from_secs(1);
@@ -170,7 +167,7 @@ impl Wait {
 }
 
 fn oldest_revision(server: &ServerHandle, current: i64) -> i64 {
-    (current - HISTORY_REVISIONS + 1).max(server.state.store.compact_revision())
+    (current - HISTORY_REVISIONS + 1).max(server.state.store.compact_revision()).max(server.state.tree.records.read().oldest())
 }
 
 /// Finds the first event. With `repeats_delete`, the deletion of the watched node is sent twice, as
@@ -181,9 +178,12 @@ fn search(
     revisions: RangeInclusive<i64>,
     repeats_delete: bool,
 ) -> Result<Search, tonic::Status> {
-    let store = &server.state.store;
     for revision in revisions {
-        let read = store.read_at(revision, |view| filter.event(store, view)).map_err(|error| read_fault(server, error))?;
+        let read = server
+            .state
+            .tree
+            .read_at(revision, filter.scope, |tree| filter.event(tree))
+            .map_err(|error| read_fault(server, error))?;
         let Ok((event, _)) = read else { return Ok(Search::Compacted) };
         if let Some(event) = event {
             let line = response::event_line(server, &event);

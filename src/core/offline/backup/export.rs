@@ -43,29 +43,27 @@ pub enum Export {
     Member(DataPaths),
 }
 
-/// Creates the data directory of etcd for the member `cluster.own`.
+/// Creates the data directory of etcd for the member `cluster.own`. Returns whether the data has TTLs
+/// of the v2 API, which etcd ignores.
 ///
 /// # Errors
 /// If the source is damaged or in use, or `data_dir` is not empty or lacks space. etcd does not
 /// start on the directory of an interrupted export.
-pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<(), BackupError> {
+pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bool, BackupError> {
     let part = begin(data_dir)?;
-    if let Err(error) = fill(&part, from, cluster) {
-        // If this fails too, the next attempt removes the folder.
-        let _ = fs::remove_dir_all(&part);
-        return Err(error);
-    }
+    // If the removal fails too, the next attempt removes the folder.
+    let has_ttls = fill(&part, from, cluster).inspect_err(|_| drop(fs::remove_dir_all(&part)))?;
     let member = data_dir.join("member");
     fs::remove_file(&member).and_then(|()| fs::rename(&part, &member)).map_err(io_at(&member))?;
-    sync(data_dir)
+    sync(data_dir).map(|()| has_ttls)
 }
 
-fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), BackupError> {
+fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, BackupError> {
     let database = part.join("snap/db");
-    match from {
+    let has_ttls = match from {
         Export::Backup(path) => {
             let backup = open(path, true)?;
-            write_database(path, &database, cluster, |file| copy(&backup, file))?;
+            write_database(path, &database, cluster, |file| copy(&backup, file))?
         }
         Export::Member(paths) => {
             let scratch = tempfile::tempdir_in(part).map_err(io_at(part))?;
@@ -73,16 +71,16 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<(), BackupEr
             disk_space::check_file(part, member.state.sizes()?.in_use)?;
             let state = member.copy_state(&scratch.path().join("state.mdb"))?;
             let disk = state.read()?;
-            write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?;
+            write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?
         }
-    }
+    };
     let mut members: Vec<_> = cluster.members.iter().map(|member| (member.id, member_json(member))).collect();
     members.sort();
     let log = first_etcd_log(cluster.own, cluster.cluster_id, &members);
     create_file(&part.join("wal").join(FIRST_FILE), |file| Ok(file.write_all(&log)?))?;
     let (name, snapshot) = first_etcd_snapshot(&members);
     create_file(&part.join("snap").join(name), |file| Ok(file.write_all(&snapshot)?))?;
-    [&part.join("snap"), &part.join("wal"), part].into_iter().try_for_each(sync)
+    [&part.join("snap"), &part.join("wal"), part].into_iter().try_for_each(sync).map(|()| has_ttls)
 }
 
 /// Creates `member.part` with its folders, and removes that of an interrupted attempt.
@@ -106,21 +104,24 @@ fn begin(data_dir: &Path) -> Result<PathBuf, BackupError> {
     Ok(part)
 }
 
-/// Writes the database with the rows that `fill` adds. They come from `source`.
+/// Writes the database with the rows that `fill` adds. They come from `source`. Returns whether they
+/// have TTLs of the v2 API.
 fn write_database(
     source: &Path,
     path: &Path,
     cluster: &NewCluster,
     fill: impl Fn(&mut dyn Buckets) -> Result<(), EtcdFileError>,
-) -> Result<(), BackupError> {
+) -> Result<bool, BackupError> {
+    let has_ttls = std::cell::Cell::new(false);
     let fill = |file: &mut dyn Buckets| {
         let mut file = ForNewCluster::new(file, &cluster.members);
         fill(&mut file)?;
+        has_ttls.set(file.has_ttls());
         Ok::<_, EtcdFileError>(file.end_bucket()?)
     };
     let bytes = measure(fill).map_err(at(source))?;
     disk_space::check_file(path, bytes)?;
-    create_file(path, |file| write(file, bytes, fill))
+    create_file(path, |file| write(file, bytes, fill)).map(|()| has_ttls.get())
 }
 
 fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>) -> Result<(), BackupError> {

@@ -20,7 +20,7 @@ use crate::offline::{
     recovery::{DataPaths, RecoveryError, disk_space},
 };
 use quorate_raft::LogPoint;
-use quorate_state::etcd::{add_prefix_quotas, import, prefix_quotas};
+use quorate_state::etcd::{Extensions, import};
 use quorate_storage::{
     backend::{Lmdb, SizeEstimate},
     data_dir::DataDir,
@@ -53,7 +53,7 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
         return Err(BackupError::BumpAlone);
     }
     let etcd = EtcdMember::open(&wanted.from)?;
-    let quotas = prefix_quotas(&etcd.database).map_err(at(wanted.from.path()))?;
+    let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let total = etcd.database.bytes();
     // Our records and their index need up to one and a half times the space.
     if disk_space::check(&wanted.to, total / 2 * 3).is_err() {
@@ -72,7 +72,7 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     let imported = imported.map_err(at(wanted.from.path()))?;
     let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
     // They are added last, so that they refuse no entry that etcd has accepted.
-    add_prefix_quotas(quotas, state.clone())?;
+    extensions.add_to(&(state.clone() as _))?;
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
     let revision = bumped.ok_or(RecoveryError::Bump { revision, bump: wanted.bump_revision })?;
     let cluster = &wanted.cluster;

@@ -145,6 +145,7 @@ impl Change {
             | Command::LeaseExpire(_)
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
+            | Command::Format(_)
             | Command::MemberAttributes(_) => {
                 return None;
             }

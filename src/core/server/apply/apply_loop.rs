@@ -217,6 +217,9 @@ impl ApplyLoop {
                 Effect::AuthenticationReceived => self.watch.end_open_streams(),
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => tracing::info!(cluster_version = %version, "set cluster version"),
+                Effect::FormatRaised { format } => {
+                    tracing::info!(format, "raised the format of the cluster; earlier builds cannot join it any more");
+                }
                 Effect::AlarmRaised { kind, member } => {
                     tracing::warn!(alarm = ?kind, member_id = %format!("{member:x}"), "alarm raised");
                 }

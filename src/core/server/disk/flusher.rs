@@ -98,6 +98,7 @@ const WAKES_MAX: usize = 16;
 struct Shared {
     allocated: AtomicU64,
     in_use: AtomicU64,
+    charged: AtomicU64,
     usable: AtomicU64,
     flushed: ApplyProgress,
     stopped: AtomicBool,
@@ -112,6 +113,7 @@ impl FlushSignal {
         let shared = Shared {
             allocated: AtomicU64::new(0),
             in_use: AtomicU64::new(0),
+            charged: AtomicU64::new(0),
             usable: AtomicU64::new(u64::MAX),
             flushed: ApplyProgress::default(),
             stopped: AtomicBool::new(false),
@@ -180,12 +182,15 @@ impl FlushSignal {
 
     /// Bytes on disk as of the last flush.
     pub(crate) fn disk_sizes(&self) -> Sizes {
-        Sizes { allocated: self.shared.allocated.load(Ordering::Relaxed), in_use: self.shared.in_use.load(Ordering::Relaxed) }
+        let Shared { allocated, in_use, charged, .. } = &*self.shared;
+        let [allocated, in_use, charged] = [allocated, in_use, charged].map(|bytes| bytes.load(Ordering::Relaxed));
+        Sizes { allocated, in_use, charged }
     }
 
     pub(crate) fn set_disk_sizes(&self, sizes: Sizes) {
         self.shared.allocated.store(sizes.allocated, Ordering::Relaxed);
         self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
+        self.shared.charged.store(sizes.charged, Ordering::Relaxed);
     }
 }
 

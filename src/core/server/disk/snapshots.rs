@@ -73,7 +73,9 @@ impl SpaceQuota {
     /// is written meanwhile.
     fn check(&self) -> Result<(), String> {
         let Ok(quota) = u64::try_from(self.bytes) else { return Ok(()) };
-        let allocated = self.durable.sizes().map_err(|error| error.to_string())?.allocated;
+        let sizes = self.durable.sizes().map_err(|error| error.to_string())?;
+        // Pages in use that the space quota does not charge are left out.
+        let allocated = sizes.allocated.saturating_sub(sizes.in_use - sizes.charged);
         let grown = self.durable.grown_under_reader();
         if grown == 0 || allocated <= quota {
             return Ok(());

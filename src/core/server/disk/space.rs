@@ -1,5 +1,7 @@
 //! Space for new data: the space quota, the disk, and the end of the NOSPACE alarm.
 //!
+//! The space quota counts the pages in use, or the size of the same data in etcd if that is smaller.
+//!
 //! | limit | effect | ends |
 //! |---|---|---|
 //! | space quota | NOSPACE alarm: all members refuse new data | when a tenth of it is free |
@@ -23,7 +25,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Returns the part of the space quota that is in use.
 pub(crate) fn quota_used(server: &ServerHandle) -> f64 {
-    server.flush.disk_sizes().in_use as f64 / server.limits.space_quota() as f64
+    server.flush.disk_sizes().charged as f64 / server.limits.space_quota() as f64
 }
 
 /// Returns the bytes in use that do not count for the space quota.
@@ -34,6 +36,9 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
     let store = server.state.store.clone();
     // The task is cancelled only when the member stops.
     let estimate = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(0))?;
+    // The estimate is that of pages in use. Only a part of them may be charged.
+    let sizes = server.flush.disk_sizes();
+    let estimate = (estimate as f64 * sizes.charged as f64 / sizes.in_use.max(1) as f64) as usize;
     Ok(estimate.min(server.limits.space_quota() as usize))
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 
+use super::format::raise_format;
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 use quorate_state::apply::{ClusterOrigin, Command};
 
@@ -24,6 +25,8 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
         tracing::warn!(%error, "failed to publish this member; trying again");
         server.clock.sleep(RETRY_PAUSE).await;
     }
+    // A new cluster has its format before it serves its first client, if all members run.
+    raise_format(server).await;
     // This member does not know how old the existing tokens are, and other members may soon expire
     // them. After this mark, each of them is renewed at its first use here.
     server.auth.token_expiry.mark_applied(server.progress.index(), server.clock.now());

@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{
-        AlarmRequest, CompactionRequest, LeaseGrantRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
-        request_op::Request,
-    },
+    etcdserverpb::{AlarmRequest, CompactionRequest, LeaseGrantRequest, TxnRequest, alarm_request::AlarmAction},
     peer,
 };
 
@@ -15,10 +12,10 @@ use super::{
     super::{
         alarm::AlarmKind,
         auth::{AuthCommand, Author},
-        membership::{Member, MemberChange, Operation, quorum},
-        mvcc::{RevisionChanges, WriteTxn, WriterDisk},
+        membership::{FormatChange, Member, MemberChange, Operation, TREE_TABLE_FORMAT, quorum},
+        mvcc::{RevisionChanges, View, WriteTxn, WriterDisk},
         refusal::Refusal,
-        tree::TreeWrite,
+        tree::{TreeWrite, old_format, records::is_record},
     },
     command::{Command, Proposal, UnknownCommand},
     kv, migration,
@@ -150,6 +147,7 @@ impl Applier {
                 if let Some(changes) = &done.changes {
                     self.state.quotas.write().record(&self.state.store, changes)?;
                 }
+                self.copy_old_records(&proposal.command, done.changes.as_ref())?;
                 done.id = proposal.id;
                 done.operation = Some(proposal.command.name());
                 done
@@ -216,9 +214,11 @@ impl Applier {
                 Ok(Applied::nothing())
             }
             Command::Quota(change) => {
-                let changed = self.state.quotas.write().change(change.clone(), &self.state.store)?;
+                let changed =
+                    self.state.quotas.write().change(change.clone(), &self.state.store, &self.state.tree.records.read())?;
                 Ok(changed.map_or_else(Applied::refused, |()| Applied::nothing()))
             }
+            Command::Format(change) => self.raise_format(change),
             Command::ClusterOrigin(origin) => {
                 self.state.members.write().set_origin(origin.id, &self.state.generation());
                 Ok(Applied::done(Reply::Done, Vec::new()))
@@ -263,10 +263,9 @@ impl Applier {
             return Err(Refusal::Corrupt);
         }
         let grows = match command {
-            Command::Put(_) | Command::LeaseGrant(_) => true,
-            Command::Txn(request) => txn_puts(request),
+            Command::LeaseGrant(_) => true,
             Command::Tree(write) => write.action().stores(),
-            _ => migration::adds_data(command),
+            _ => command.has_put(|_| true) || migration::adds_data(command),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
             return Err(Refusal::NoSpace);
@@ -286,6 +285,7 @@ impl Applier {
             | Command::LeaseGrant(_)
             | Command::LeaseRevoke(_)
             | Command::Quota(_)
+            | Command::Format(_)
             | Command::LeaseExpire(_) => true,
             _ => false,
         };
@@ -335,10 +335,42 @@ impl Applier {
         Ok(Applied { read_bytes: reads.bytes(), changes: txn.end(), ..Applied::done(reply, Vec::new()) })
     }
 
+    /// Keeps the copy of the tree's records up to date, as long as they are keys.
+    fn copy_old_records(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
+        let (store, records) = (&self.state.store, &self.state.tree.records);
+        match (command, changes) {
+            (Command::Tree(_), _) => {}
+            (Command::Migration(_), _) if !records.read().has_table() => {
+                *records.write() = old_format::load(&View::new(store.backend().state(), store.current_revision()))?;
+            }
+            (_, Some(RevisionChanges { revision, changes }))
+                if changes.iter().any(|change| is_record(&change.key)) && !records.read().has_table() =>
+            {
+                old_format::follow(&mut records.write(), *revision, changes, &self.state.generation())?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Raises the format of the cluster, and converts the state to it.
+    fn raise_format(&mut self, change: &FormatChange) -> Result<Applied, Fault> {
+        if !self.state.members.write().raise_format(change, &self.state.generation())? {
+            return Ok(Applied::nothing());
+        }
+        let mut changes = None;
+        // A restored backup may have the table already.
+        if change.format >= TREE_TABLE_FORMAT && !self.state.tree.records.read().has_table() {
+            changes = tree::move_records(&self.state, WriteTxn::begin(&self.state.store, &mut self.disk))?;
+        }
+        Ok(Applied { changes, ..Applied::done(Reply::Done, vec![Effect::FormatRaised { format: change.format }]) })
+    }
+
     fn compact(&self, request: &CompactionRequest) -> Applied {
         let previous = self.state.store.compact_revision();
         match self.state.store.compact(request.revision) {
             Ok(()) => {
+                self.state.tree.records.write().forget_before(request.revision, &self.state.generation());
                 let revision = self.state.store.current_revision();
                 Applied::done(Reply::Compacted { revision }, vec![Effect::Compacted { revision: request.revision, previous }])
             }
@@ -482,16 +514,6 @@ impl Applied {
     fn done(reply: Reply, effects: Vec<Effect>) -> Self {
         Self { id: 0, operation: None, outcome: Ok(reply), read_bytes: 0, changes: None, effects }
     }
-}
-
-/// Whether a transaction contains a put in any branch, at any depth.
-fn txn_puts(request: &TxnRequest) -> bool {
-    let puts = |op: &RequestOp| match &op.request {
-        Some(Request::RequestPut(_)) => true,
-        Some(Request::RequestTxn(nested)) => txn_puts(nested),
-        _ => false,
-    };
-    request.success.iter().any(puts) || request.failure.iter().any(puts)
 }
 
 /// Encodes the applied state for the disk.

@@ -15,7 +15,7 @@ use prost::{
 use quorate_proto::{
     etcdserverpb::{
         AlarmRequest, CompactionRequest, DeleteRangeRequest, LeaseCheckpointRequest, LeaseGrantRequest, LeaseRevokeRequest,
-        MemberUpdateRequest, PutRequest, RequestHeader, TxnRequest,
+        MemberUpdateRequest, PutRequest, RequestHeader, TxnRequest, request_op::Request,
     },
     membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest},
     migration::Step,
@@ -23,6 +23,7 @@ use quorate_proto::{
 
 use super::super::{
     auth::{AuthCommand, Author},
+    membership::FormatChange,
     tree::TreeWrite,
 };
 use crate::prefix_quota::PrefixQuotaChange;
@@ -62,6 +63,7 @@ pub enum Command {
     Tree(Box<TreeWrite>),
     Quota(PrefixQuotaChange),
     Downgrade(DowngradeInfoSetRequest),
+    Format(FormatChange),
 }
 
 /// Expires a lease, on behalf of the leader of `term`. An entry in another term has no effect: a
@@ -105,6 +107,23 @@ impl Command {
             Self::Tree(_) => "V2",
             Self::Quota(_) => "QuotaSet",
             Self::Downgrade(_) => "DowngradeInfoSet",
+            Self::Format(_) => "FormatSet",
+        }
+    }
+
+    /// Whether it is such a put, or a transaction with one in any branch, at any depth.
+    pub(crate) fn has_put(&self, matches: fn(&PutRequest) -> bool) -> bool {
+        fn in_txn(txn: &TxnRequest, matches: fn(&PutRequest) -> bool) -> bool {
+            txn.success.iter().chain(&txn.failure).any(|op| match &op.request {
+                Some(Request::RequestPut(put)) => matches(put),
+                Some(Request::RequestTxn(nested)) => in_txn(nested, matches),
+                _ => false,
+            })
+        }
+        match self {
+            Self::Put(put) => matches(put),
+            Self::Txn(txn) => in_txn(txn, matches),
+            _ => false,
         }
     }
 
@@ -126,6 +145,7 @@ impl Command {
             Self::Migration(_) => 20_006,
             Self::Tree(_) => 20_007,
             Self::Quota(_) => 20_008,
+            Self::Format(_) => 20_009,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
         }
@@ -149,6 +169,7 @@ impl Command {
             Self::ClusterOrigin(m) => Message::encoded_len(m),
             Self::Migration(m) => Message::encoded_len(m),
             Self::Tree(m) => Message::encoded_len(m),
+            Self::Format(m) => Message::encoded_len(m),
             Self::Quota(m) => Message::encoded_len(m),
             Self::Downgrade(m) => Message::encoded_len(m),
             Self::Auth(command) => auth_body(command).encoded_len(),
@@ -172,6 +193,7 @@ impl Command {
             Self::ClusterOrigin(m) => m.encode_raw(out),
             Self::Migration(m) => m.encode_raw(out),
             Self::Tree(m) => m.encode_raw(out),
+            Self::Format(m) => m.encode_raw(out),
             Self::Quota(m) => m.encode_raw(out),
             Self::Downgrade(m) => m.encode_raw(out),
             Self::Auth(command) => auth_body(command).encode_to(out),
@@ -196,6 +218,7 @@ impl Command {
             20_006 => Self::Migration(Step::decode(body)?),
             20_007 => Self::Tree(Message::decode(body)?),
             20_008 => Self::Quota(Message::decode(body)?),
+            20_009 => Self::Format(Message::decode(body)?),
             1302 => Self::Downgrade(Message::decode(body)?),
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
@@ -340,7 +363,7 @@ pub struct UnknownCommand(String);
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::etcdserverpb::{AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp, request_op};
+    use quorate_proto::etcdserverpb::{AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp};
 
     use super::*;
     use quorate_testing::mangle::never_panics;
@@ -372,7 +395,7 @@ mod tests {
     /// A decoded proposal must be equal after it is encoded and decoded again.
     #[test]
     fn mangled_entries_never_panic() {
-        let range = RequestOp { request: Some(request_op::Request::RequestDeleteRange(DeleteRangeRequest::default())) };
+        let range = RequestOp { request: Some(Request::RequestDeleteRange(DeleteRangeRequest::default())) };
         let txn = TxnRequest {
             compare: vec![Compare { key: "k".into(), ..Compare::default() }],
             success: vec![range],

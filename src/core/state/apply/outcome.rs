@@ -144,6 +144,9 @@ pub enum Effect {
         accepted: bool,
         configuration: Configuration,
     },
+    FormatRaised {
+        format: u32,
+    },
     ClusterVersion {
         version: String,
     },

@@ -1,4 +1,4 @@
-//! The replicated state: keys, leases, members, alarms, prefix quotas, users and a live migration.
+//! The replicated state: keys, leases, members, alarms, prefix quotas, users, the tree and a live migration.
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use super::{
         membership::Membership,
         mvcc::MvccStore,
         refusal::Refusal,
+        tree::{Tree, records::is_record},
     },
     command::Command,
     migration_state::Migration,
@@ -23,6 +24,7 @@ use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
 #[derive(Clone)]
 pub struct SharedState {
     pub store: Arc<MvccStore>,
+    pub tree: Arc<Tree>,
     pub lessor: Arc<RwLock<Lessor>>,
     pub members: Arc<RwLock<Membership>>,
     pub alarms: Arc<RwLock<Alarms>>,
@@ -65,22 +67,30 @@ impl SharedState {
         }
     }
 
+    /// Whether a command of a client would forge a record of the tree, while those are keys. It must
+    /// not be proposed: members of earlier builds would apply it.
+    pub fn forges_record(&self, command: &Command) -> bool {
+        command.has_put(|put| is_record(&put.key)) && !self.tree.records.read().has_table()
+    }
+
     /// Checks that the planned writes fit into the prefix quotas.
     pub(super) fn check_quotas(&self, plan: impl FnOnce() -> PlannedWrites) -> Result<Result<(), Refusal>, BackendError> {
-        self.quotas.read().check(&self.store, plan)
+        self.quotas.read().check(&self.store, plan, &[])
     }
 
     /// Loads the state from the backend.
     pub fn load(backend: Arc<Backend>) -> Result<Self, BackendError> {
         let disk = backend.state().durable.read()?;
+        let store = Arc::new(MvccStore::open(backend)?);
         Ok(Self {
+            tree: Arc::new(Tree::load(Arc::clone(&store))?),
             lessor: Arc::new(RwLock::new(Lessor::load(disk.as_ref())?)),
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
             alarms: Arc::new(RwLock::new(Alarms::load(disk.as_ref())?)),
             quotas: Arc::new(RwLock::new(PrefixQuotas::load(disk.as_ref())?)),
             auth: Arc::new(SharedAuth::new(AuthStore::load(disk.as_ref())?)),
             migration: Arc::new(RwLock::new(Migration::load(disk.as_ref())?)),
-            store: Arc::new(MvccStore::open(backend)?),
+            store,
         })
     }
 
@@ -93,10 +103,15 @@ impl SharedState {
         let quotas = PrefixQuotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
         let migration = Migration::load(disk.as_ref())?;
+        let tree = Tree::load(Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(&durable))?))?))?;
         // Users are replaced before keys. A read that was permitted by the old users and finds the
         // new keys notices it when it checks the revision of users again.
         self.auth.replace(auth);
+        // Readers of the tree wait for this lock, and then find the new keys.
+        let mut records = self.tree.records.write();
         self.store.replace(durable)?;
+        *records = tree.records.into_inner();
+        drop(records);
         *self.lessor.write() = lessor;
         *self.members.write() = members;
         *self.alarms.write() = alarms;

@@ -9,6 +9,8 @@ pub(super) const MEMBERS_REMOVED: &[u8] = b"members_removed";
 pub(super) const META: &[u8] = b"meta";
 /// Only Quorate writes this bucket, and only if there are prefix quotas. etcd ignores it.
 pub(super) const PREFIX_QUOTAS: &[u8] = b"quorate_prefix_quotas";
+/// Only Quorate writes this bucket, and only if the tree was used. etcd ignores it.
+pub(super) const TREE: &[u8] = b"quorate_tree";
 pub(super) const AUTH: &[u8] = b"auth";
 pub(super) const AUTH_USERS: &[u8] = b"authUsers";
 pub(super) const AUTH_ROLES: &[u8] = b"authRoles";

@@ -3,7 +3,10 @@
 //! Records have the same bytes in both, so they are copied. `clusterVersion` and `storageVersion`
 //! are left out: etcd adds its own, and earlier versions refuse later ones.
 
-use std::{collections::BTreeMap, io};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+};
 
 use prost::Message;
 use quorate_proto::{
@@ -18,11 +21,12 @@ use super::{
         alarm::{AlarmKind, Alarms},
         apply::read_applied,
         membership::{Member, Membership},
-        mvcc::StoredRevisions,
+        mvcc::{StoredRevisions, key_in},
+        tree::records::{EXPIRY, Record, is_record},
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
-        MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION,
+        MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
     },
     error::Result,
 };
@@ -50,13 +54,16 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     file.bucket(CLUSTER)?;
     file.bucket(KEY)?;
     let current = StoredRevisions::read(disk)?.current;
+    let mut has_names_of_records = false;
     for row in disk.scan(Table::Record, &[])? {
         let (key, value) = row?;
         // During a live migration, there may be records that are not readable yet.
         if Revision::from_record_key(key).is_some_and(|(revision, _)| revision.main > current) {
             break;
         }
-        file.row(key, &unpack_record(disk, key, value)?)?;
+        let record = unpack_record(disk, key, value)?;
+        has_names_of_records |= key_in(&record).is_some_and(is_record);
+        file.row(key, &record)?;
     }
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
@@ -68,7 +75,19 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     write_rows(file, MEMBERS_REMOVED, &membership.removed().map(|id| (hex(id), REMOVED.to_vec())).collect())?;
     write_rows(file, META, &meta(disk)?)?;
     let quotas = named(disk, Table::Quota, |value| Some(Quota::decode(value).ok()?.prefix.into()))?;
-    if quotas.is_empty() { Ok(()) } else { write_rows(file, PREFIX_QUOTAS, &quotas) }
+    if !quotas.is_empty() {
+        write_rows(file, PREFIX_QUOTAS, &quotas)?;
+    }
+    // The first row only shows that the table is in use. Without it, a restore would take keys with the
+    // names of records for records.
+    if disk.scan(Table::Tree, &[])?.nth(usize::from(!has_names_of_records)).is_some() {
+        file.bucket(TREE)?;
+        for row in disk.scan(Table::Tree, &[])? {
+            let (key, value) = row?;
+            file.row(key, value)?;
+        }
+    }
+    Ok(())
 }
 
 /// Copies all buckets of another file.
@@ -91,11 +110,26 @@ pub struct ForNewCluster<'a> {
     bucket: Vec<u8>,
     /// Rows that are written at the end of the bucket.
     rows: Rows,
+    /// The records of TTLs that exist after the rows so far.
+    ttls: BTreeSet<Vec<u8>>,
 }
 
 impl<'a> ForNewCluster<'a> {
     pub fn new(file: &'a mut dyn Buckets, members: &'a [Member]) -> Self {
-        Self { file, members, bucket: Vec::new(), rows: Rows::new() }
+        Self { file, members, bucket: Vec::new(), rows: Rows::new(), ttls: BTreeSet::new() }
+    }
+
+    /// Whether the data has TTLs of the tree, which etcd ignores.
+    pub fn has_ttls(&self) -> bool {
+        !self.ttls.is_empty()
+    }
+
+    fn track_ttl(&mut self, name: &[u8], exists: bool) {
+        if !exists {
+            self.ttls.remove(name);
+        } else if name.starts_with(EXPIRY) {
+            self.ttls.insert(name.to_vec());
+        }
     }
 
     /// Completes the current bucket. Must be called after the last one.
@@ -124,6 +158,14 @@ impl Buckets for ForNewCluster<'_> {
     }
 
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
+        // Earlier builds have stored the records of the tree as keys.
+        if self.bucket == KEY {
+            self.track_ttl(key_in(value).unwrap_or_default(), matches!(Revision::from_record_key(key), Some((_, false))));
+        } else if self.bucket == TREE
+            && let Ok(record) = Record::decode(value)
+        {
+            self.track_ttl(&record.name, record.exists());
+        }
         match &*self.bucket {
             META if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) => {
                 self.rows.extend([(key.to_vec(), value.to_vec())]);

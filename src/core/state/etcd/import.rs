@@ -2,7 +2,7 @@
 //!
 //! Members and the position in the log belong to the old cluster and are left out.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,25 +11,23 @@ use quorate_proto::{
     etcdserverpb::{AlarmMember, AlarmType},
     migration::Users,
     mvccpb::KeyValue,
-    storage::Quota,
 };
 
 use super::{
     super::{
         alarm::{self, AlarmKind},
         auth::row_key,
-        mvcc::{MvccStore, View, key_in},
-        prefix_quota::PrefixQuotaChange,
+        mvcc::key_in,
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, META,
-        PREFIX_QUOTAS, SCHEDULED_COMPACTION,
+        SCHEDULED_COMPACTION,
     },
     error::{EtcdFileError, Result, damaged},
 };
 use quorate_storage::{
     backend::{
-        self, Backend, Batch, Compressor, Durable, Table, Version,
+        self, Batch, Compressor, Durable, Table, Version,
         table::{self, meta},
     },
     bbolt::{Database, ReadAt},
@@ -67,32 +65,6 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
         if compact >= 0 { batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes()) } else { Ok(()) }
     })?;
     Ok(revision)
-}
-
-/// Returns the prefix quotas of a file.
-pub fn prefix_quotas(file: &Database<impl ReadAt>) -> Result<Vec<Quota>> {
-    let mut quotas = Vec::new();
-    let Some(mut rows) = file.bucket(PREFIX_QUOTAS)? else { return Ok(quotas) };
-    while let Some((key, value)) = rows.next()? {
-        let quota = Quota::decode(value).ok().filter(|quota| quota.prefix == key);
-        quotas.push(quota.ok_or_else(|| damaged(PREFIX_QUOTAS, key, "its value is not the quota of this prefix"))?);
-    }
-    Ok(quotas)
-}
-
-/// Adds prefix quotas to a store that has all its keys.
-///
-/// Their usage is counted again, because etcd keeps their bucket while it changes the keys.
-pub fn add_prefix_quotas(quotas: Vec<Quota>, store: Arc<dyn Durable>) -> backend::Result<()> {
-    if quotas.is_empty() {
-        return Ok(());
-    }
-    let keys = MvccStore::open(Arc::new(Backend::open(Arc::clone(&store))?))?;
-    for quota in quotas {
-        let quota = PrefixQuotaChange::count(quota, &View::new(keys.backend().state(), keys.current_revision()))?.quota;
-        store.commit(&mut |batch| batch.put(Table::Quota, &quota.prefix, &quota.encode_to_vec()))?;
-    }
-    Ok(())
 }
 
 /// Adds the empty record by which etcd raises the revision of a database. etcd's tools take the

@@ -186,7 +186,7 @@ fn revision_of(key: &[u8]) -> Result<(Revision, bool)> {
     Revision::from_record_key(key).ok_or_else(|| damaged(KEY, key, "the key is not a revision"))
 }
 
-fn last_revision(file: &Database<impl ReadAt>) -> Result<i64> {
+pub(super) fn last_revision(file: &Database<impl ReadAt>) -> Result<i64> {
     let (mut rows, mut last) = (records(file)?, 0);
     while let Some((key, _)) = rows.next()? {
         last = revision_of(key)?.0.main;

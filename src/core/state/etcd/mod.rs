@@ -15,10 +15,11 @@
 //!                  scheduledCompactRev, finished..      revisions as in `key`
 //! ```
 //!
-//! Integers are big-endian. If there are prefix quotas, the bucket `quorate_prefix_quotas` has them.
+//! Integers are big-endian. Our tables `quota` and `tree` become the buckets `quorate_prefix_quotas`
+//! and `quorate_tree`, if they are used.
 //!
 //! - [`export()`] writes the buckets from our tables
-//! - [`import()`] fills our tables from the buckets
+//! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
 //! - [`inspect`] summarizes and hashes a file
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
@@ -26,6 +27,7 @@
 mod buckets;
 mod error;
 mod export;
+mod extensions;
 mod import;
 mod inspect;
 
@@ -34,7 +36,8 @@ mod tests;
 
 pub use error::EtcdFileError;
 pub use export::{ForNewCluster, copy, export, member_json};
-pub use import::{add_empty_record, add_prefix_quotas, compact_revision, import, prefix_quotas, users};
+pub use extensions::Extensions;
+pub use import::{add_empty_record, compact_revision, import, users};
 pub use inspect::{
     FileHash, FilePosition, FileStatus, attached_keys, check_version, for_each_record, hash_kv_of_file, leases, position_of_file,
     status_of_file,

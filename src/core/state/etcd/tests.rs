@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use quorate_proto::storage::Quota;
 use serde_json::{Value, json};
 
-use super::{EtcdFileError, FileHash, FileStatus, add_prefix_quotas, export, hash_kv_of_file, import, status_of_file};
+use super::{EtcdFileError, Extensions, FileHash, FileStatus, export, hash_kv_of_file, import, status_of_file};
 use crate::{
     lease::Lessor,
     mvcc::{MvccStore, hash_kv},
@@ -97,10 +97,11 @@ fn exceeded_prefix_quota_is_counted_again_and_refuses_only_growth() {
     let disk = imported(&unpacked(PLAIN));
     let open = || MvccStore::open(Arc::new(Backend::open(Arc::clone(&disk)).unwrap())).unwrap();
     let key = Bytes::from(STANDARD.decode(answers(PLAIN_ANSWERS)["keys"][1]["key"].as_str().unwrap()).unwrap());
-    add_prefix_quotas(vec![Quota { prefix: key.clone(), bytes_max: 1, ..Quota::default() }], Arc::clone(&disk)).unwrap();
+    let quotas = vec![Quota { prefix: key.clone(), bytes_max: 1, ..Quota::default() }];
+    Extensions { quotas, ..Extensions::default() }.add_to(&disk).unwrap();
     let quotas = PrefixQuotas::load(&*disk.read().unwrap()).unwrap();
     assert!(quotas.iter().all(|quota| quota.bytes > quota.bytes_max));
-    let allows = |size| quotas.check(&open(), || [(key.clone(), size)].into()).unwrap().is_ok();
+    let allows = |size| quotas.check(&open(), || [(key.clone(), size)].into(), &[]).unwrap().is_ok();
     assert_eq!([None, Some(0), Some(10_000_000)].map(allows), [true, true, false]);
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
 
+use super::format::{FormatChange, check_format};
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 /// A member of the cluster.
@@ -48,6 +49,7 @@ pub struct Membership {
     cluster_version: Option<String>,
     downgrade: Option<String>,
     origin: Option<u64>,
+    format: u32,
 }
 
 impl Membership {
@@ -73,6 +75,10 @@ impl Membership {
         if let Some(origin) = disk.get(Table::Meta, meta::CLUSTER_ORIGIN)? {
             let damaged = || BackendError::Damaged { table: Table::Meta.name(), key: meta::CLUSTER_ORIGIN.to_vec() };
             membership.origin = Some(u64::from_le_bytes(origin.try_into().map_err(|_| damaged())?));
+        }
+        if let Some(format) = disk.get(Table::Meta, meta::FORMAT)? {
+            let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: meta::FORMAT.to_vec() };
+            membership.format = check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
         }
         Ok(membership)
     }
@@ -147,6 +153,22 @@ impl Membership {
             out.put_small(Table::Meta, meta::CLUSTER_ORIGIN, &origin.to_le_bytes());
             self.origin = Some(origin);
         }
+    }
+
+    /// The format of the cluster. 0 if no entry has raised it.
+    pub fn format(&self) -> u32 {
+        self.format
+    }
+
+    /// Raises the format, if all members have reported it. Returns whether it has changed, or
+    /// [`BackendError::NewerFormat`].
+    pub(crate) fn raise_format(&mut self, change: &FormatChange, out: &Generation) -> Result<bool> {
+        let is_raised = change.format > self.format && self.members.keys().all(|id| change.members.contains(id));
+        if is_raised {
+            self.format = check_format(change.format)?;
+            out.put_small(Table::Meta, meta::FORMAT, &change.format.to_le_bytes());
+        }
+        Ok(is_raised)
     }
 
     /// The target version of an enabled downgrade.

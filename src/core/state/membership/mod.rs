@@ -2,11 +2,13 @@
 //!
 //! - [`Membership`] stores the members, removed ids and the cluster version
 //! - [`change`] decides whether a membership change is allowed; [`mod@quorum`] protects the quorum
+//! - [`mod@format`] lets a cluster change how it applies entries
 //! - [`ids`] derives the ids of members and clusters
 //! - [`urls`] parses the URLs of members
 //! - [`version`] finds the version that all members support
 
 mod change;
+mod format;
 mod ids;
 mod members;
 mod quorum;
@@ -14,6 +16,7 @@ mod urls;
 mod version;
 
 pub use change::{MemberChange, Operation};
+pub use format::{FORMAT, FormatChange, TREE_TABLE_FORMAT, format_of};
 pub use ids::{added_member_id, cluster_id, member_id};
 pub use members::{Member, Membership};
 pub use quorum::quorum;

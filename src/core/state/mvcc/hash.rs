@@ -12,7 +12,7 @@ use super::{
     store::{MvccStore, RevisionRefusal},
     view::View,
 };
-use crate::key_range::KeyRange;
+use crate::{key_range::KeyRange, tree::OLDEST_ROW};
 use quorate_storage::{
     backend::{BackendError, Result, Table},
     revision::Revision,
@@ -119,8 +119,8 @@ fn is_hashed(view: &View, at: Revision, tombstone: bool, record: &[u8], newest_u
 }
 
 /// Replicated tables besides the history of keys.
-const REPLICATED_TABLES: [Table; 8] =
-    [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token, Table::Quota];
+const REPLICATED_TABLES: [Table; 9] =
+    [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token, Table::Quota, Table::Tree];
 
 /// Hashes the readable history and the [`REPLICATED_TABLES`]. The hash does not depend on how much
 /// of them is flushed, or on the progress of the sweep.
@@ -142,6 +142,9 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
         // common order.
         let mut sum = 0_u32;
         let mut add = |key: &[u8], value: &[u8]| {
+            if table == Table::Tree && key == OLDEST_ROW {
+                return;
+            }
             let start = crc32c::crc32c(&key.len().to_le_bytes());
             sum = sum.wrapping_add(crc32c::crc32c_append(crc32c::crc32c_append(start, key), value));
         };
@@ -152,7 +155,10 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
             }
         }
         changed.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).for_each(|(key, value)| add(key, value));
-        hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());
+        // Without records of the tree, the hash is that of builds without their table.
+        if table != Table::Tree || sum != 0 {
+            hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());
+        }
     }
     Ok(Ok(hash))
 }

@@ -177,6 +177,27 @@ impl<'a> WriteTxn<'a> {
         revision
     }
 
+    /// Makes sure that the transaction has a revision, even if it changes no key of a client.
+    ///
+    /// Each revision needs a record: etcd takes the revision of a backup from the last one. So this
+    /// puts and deletes the empty key, which no request can name.
+    pub(crate) fn use_revision(&mut self) -> Result<()> {
+        if !self.changed() {
+            let key = Bytes::new();
+            // A restore with a raised revision leaves this key behind. It is not counted as a key.
+            let previous = self.get(&key)?;
+            self.put(&key, &[], 0, previous.as_ref());
+            self.delete(&key);
+            self.added_keys = 0;
+        }
+        Ok(())
+    }
+
+    /// The changes so far.
+    pub(crate) fn changes(&self) -> &[Change] {
+        &self.changes
+    }
+
     /// Prepares for this many changes, so that a large delete is fast.
     pub(crate) fn expect_changes(&mut self, count: usize) {
         self.changes.reserve(count);

@@ -12,11 +12,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::{
-    Action, Event, Node, Reader, Scope, path,
-    records::{self, LAST_WRITE, LastWrite},
-};
-use crate::mvcc::{MvccStore, View, key_in};
+use super::{Action, Event, Node, Reader, Scope, path, records::LastWrite};
+use crate::mvcc::{View, key_in};
 use quorate_storage::{backend::Result, revision::Revision};
 
 /// Limits for the children of an event. Above them it has none, and the client must read the directory.
@@ -35,52 +32,50 @@ pub struct EventFilter {
 }
 
 impl EventFilter {
-    /// Returns the event of the view's revision, if it matches.
-    pub fn event(&self, store: &MvccStore, view: &View) -> Result<Option<Event>> {
-        let revision = view.upper().main;
-        let found = records::find(view, &LAST_WRITE.into())?.filter(|found| found.revision.main == revision);
-        match found.map(|found| records::decode(view, &found)).transpose()?.flatten() {
-            Some(write) => self.of_tree_write(store, view, &write),
-            None => self.of_v3_write(store, view),
+    /// Returns the event of the reader's revision, if it matches. The reader must have this scope.
+    pub fn event(&self, now: Reader<'_>) -> Result<Option<Event>> {
+        match now.write_at(now.view.upper().main) {
+            Some(write) => self.of_tree_write(now, &write),
+            None => self.of_v3_write(now),
         }
     }
 
-    fn of_tree_write(&self, store: &MvccStore, view: &View, write: &LastWrite) -> Result<Option<Event>> {
-        let (action, revision) = (write.action(), view.upper().main);
+    fn of_tree_write(&self, now: Reader<'_>, write: &LastWrite) -> Result<Option<Event>> {
+        let (action, revision) = (write.action(), now.view.upper().main);
         if !write.is_event {
             return Ok(None);
         }
         if self.matches(&write.path, revision) {
             // A directory can replace a file. A user who sees only the file sees a deletion.
             if !self.scope.permits(&write.path, write.is_directory) {
-                return self.of_v3_write(store, view);
+                return self.of_v3_write(now);
             }
-            return self.describe(store, view, action, &write.path, write.is_directory).map(Some);
+            return describe(now, action, &write.path, write.is_directory).map(Some);
         }
         if !(action.deletes() && write.is_directory && path::is_below(&self.path, &write.path)) {
             return Ok(None);
         }
         if self.scope.has_directory(&write.path) {
-            return self.describe(store, view, action, &write.path, true).map(Some);
+            return describe(now, action, &write.path, true).map(Some);
         }
         // The user may not see the deleted parent, so the event names the watched node.
-        match self.read_before(store, revision, |tree| tree.node(&self.path))? {
+        match read_before(now, |tree| tree.node(&self.path))? {
             Some(node) => Ok(Some(Event { action, node: node.deleted(revision), previous: Some(node) })),
-            None => self.of_v3_write(store, view),
+            None => self.of_v3_write(now),
         }
     }
 
-    fn of_v3_write(&self, store: &MvccStore, view: &View) -> Result<Option<Event>> {
-        let revision = view.upper().main;
-        let paths = self.changed_files(view)?;
+    fn of_v3_write(&self, now: Reader<'_>) -> Result<Option<Event>> {
+        let revision = now.view.upper().main;
+        let paths = self.changed_files(now.view)?;
         let Some(first) = paths.first() else { return Ok(None) };
         if paths.len() == 1 {
-            let action = if records::find(view, first)?.is_some() { Action::Set } else { Action::Delete };
-            return self.describe(store, view, action, first, false).map(Some);
+            let action = if now.key(first)?.is_some() { Action::Set } else { Action::Delete };
+            return describe(now, action, first, false).map(Some);
         }
         let (mut node, mut bytes) = (Node::directory(self.path.clone(), revision), 0);
         for path in paths {
-            let file = Reader { view, scope: self.scope }.file(&path)?;
+            let file = now.file(&path)?;
             let child = file.unwrap_or(Node { path, modified: revision, ..Node::default() });
             bytes += child.json_bytes();
             if bytes > CHILDREN_BYTES_MAX || node.children.len() == CHILDREN_MAX {
@@ -112,26 +107,18 @@ impl EventFilter {
         let is_shown = || revision <= self.hidden_until || !path::is_hidden(changed, &self.path);
         self.path == changed || (self.recursive && path::is_below(changed, &self.path) && is_shown())
     }
+}
 
-    fn describe(&self, store: &MvccStore, view: &View, action: Action, path: &Bytes, is_directory: bool) -> Result<Event> {
-        let revision = view.upper().main;
-        let find = |tree: Reader<'_>| if is_directory { tree.directory(path) } else { tree.file(path) };
-        let previous =
-            self.read_before(store, revision, |tree| if action == Action::Set { tree.file(path) } else { find(tree) })?;
-        let current = if action.deletes() { None } else { find(Reader { view, scope: self.scope })? };
-        let created = previous.as_ref().map_or(0, |previous| previous.created);
-        let node = current.unwrap_or_else(|| Node { path: path.clone(), is_directory, created, ..Node::default() });
-        Ok(Event { action, node: Node { modified: revision, ..node }, previous })
-    }
+fn describe(now: Reader<'_>, action: Action, path: &Bytes, is_directory: bool) -> Result<Event> {
+    let find = |tree: Reader<'_>| if is_directory { tree.directory(path) } else { tree.file(path) };
+    let previous = read_before(now, |tree| if action == Action::Set { tree.file(path) } else { find(tree) })?;
+    let current = if action.deletes() { None } else { find(now)? };
+    let created = previous.as_ref().map_or(0, |previous| previous.created);
+    let node = current.unwrap_or_else(|| Node { path: path.clone(), is_directory, created, ..Node::default() });
+    Ok(Event { action, node: Node { modified: now.view.upper().main, ..node }, previous })
+}
 
-    /// Reads a node as it was before `revision`. `None` also if that is compacted.
-    fn read_before(
-        &self,
-        store: &MvccStore,
-        revision: i64,
-        read: impl Fn(Reader<'_>) -> Result<Option<Node>>,
-    ) -> Result<Option<Node>> {
-        let found = store.read_at(revision - 1, |view| read(Reader { view, scope: self.scope }))?;
-        Ok(found.ok().and_then(|(node, _)| node))
-    }
+/// Reads a node as it was one revision earlier. `None` also if that is compacted.
+fn read_before(now: Reader<'_>, read: impl Fn(Reader<'_>) -> Result<Option<Node>>) -> Result<Option<Node>> {
+    Ok(now.tree.read_at(now.view.upper().main - 1, now.scope, read)?.ok().and_then(|(node, _)| node))
 }

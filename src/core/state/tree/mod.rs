@@ -1,11 +1,10 @@
 //! The keys as a tree of files and directories, for the HTTP keys API (etcd's v2 API).
 //!
-//! The tree has no separate table. Everything is an ordinary key, so snapshots, backups and
-//! migrations contain it.
+//! A file is an ordinary key: `/a/b` is the file `/a/b`, and implies the directory `/a`. Everything
+//! else is a *record* in a separate table, which clients of the v3 API cannot reach.
 //!
-//! | key | meaning |
+//! | record | meaning |
 //! |---|---|
-//! | `/a/b` | the file `/a/b`. It implies the directory `/a` |
 //! | `!v2/dir/a` | keeps the directory `/a` when it is empty |
 //! | `!v2/ttl/a/b` | the time at which `/a/b` expires |
 //! | `!v2/write` | the action and path of the last write. Its history names the events |
@@ -13,21 +12,30 @@
 //! An index of the tree is a revision of the store. A write creates one revision or none.
 //!
 //! - [`path`] and [`records`] define names and formats.
-//! - [`Reader`] finds and lists nodes, within the [`Scope`] of a user.
-//! - [`plan`] turns a [`TreeWrite`] into changes of keys. Apply carries them out.
-//! - [`EventFilter`] derives events from the history of the store.
+//! - [`Records`] holds the records with their history. `old_format` reads those of earlier builds.
+//! - [`Tree::read_at`] gives a [`Reader`], which finds and lists nodes within the [`Scope`] of a user.
+//! - [`plan`] turns a [`TreeWrite`] into changes of keys and records. Apply carries them out.
+//! - [`EventFilter`] derives events from the history of both.
 
 mod events;
 mod node;
+pub(crate) mod old_format;
 pub mod path;
 mod read;
 pub mod records;
 mod scope;
+mod store;
+mod table;
+#[cfg(test)]
+mod tests;
 mod write;
 
 pub use events::EventFilter;
 pub use node::{Action, Event, Node, Problem, TreeRefusal};
 pub use read::Reader;
 pub use scope::Scope;
+pub use store::Tree;
+pub(crate) use table::OLDEST_ROW;
+pub use table::{HISTORY_REVISIONS, Records};
 pub(crate) use write::KeyChange;
 pub use write::{TreeReply, TreeWrite, plan};

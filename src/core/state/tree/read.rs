@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use prost::Message;
 
 use super::{
-    Node, Problem, Scope, TreeRefusal, path,
-    records::{self, DIRECTORY, EXPIRY, Expiry},
+    Node, Problem, Scope, Tree, TreeRefusal, path,
+    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, LastWrite},
 };
 use crate::{
     key_range::KeyRange,
@@ -14,12 +15,10 @@ use crate::{
 };
 use quorate_storage::backend::Result;
 
-/// The prefixes of the keys that imply their parent directories: files, and records of directories.
-const NODE_PREFIXES: [&[u8]; 2] = [b"", DIRECTORY];
-
 /// Reads the tree at one revision, as one user sees it.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
+    pub tree: &'a Tree,
     pub view: &'a View,
     pub scope: Scope,
 }
@@ -39,7 +38,7 @@ impl Reader<'_> {
         if path.is_empty() || !self.scope.has_file(path) {
             return Ok(None);
         }
-        records::find(self.view, path)?.map(|found| self.file_of(path.clone(), &found)).transpose()
+        self.key(path)?.map(|found| self.file_of(path.clone(), &found)).transpose()
     }
 
     /// Returns the directory at a path, without its children.
@@ -50,9 +49,9 @@ impl Reader<'_> {
         if path.is_empty() {
             return Ok(Some(Node::directory(Bytes::new(), 0)));
         }
-        let node = |found: Found| Node::directory(path.clone(), found.version.create);
-        match self.directory_record(path)? {
-            Some(found) => self.with_expiry(node(found)).map(Some),
+        let node = |created| Node::directory(path.clone(), created);
+        match self.directory_created(path) {
+            Some(created) => Ok(Some(self.with_expiry(node(created)))),
             None => Ok(self.first_below(path)?.map(node)),
         }
     }
@@ -72,18 +71,19 @@ impl Reader<'_> {
     /// `bytes_left`. If that reaches 0, the result is incomplete.
     pub fn list(self, directory: &mut Node, recursive: bool, bytes_left: &mut usize) -> Result<()> {
         let mut subdirectories = BTreeSet::new();
-        for prefix in NODE_PREFIXES {
-            self.scan_children(prefix, &directory.path, |path, file| {
-                let child = match file {
-                    Some(found) => Some(self.file_of(path, found)?),
-                    None if subdirectories.insert(path.clone()) => self.directory(&path)?,
-                    None => None,
-                };
-                *bytes_left = bytes_left.saturating_sub(child.as_ref().map_or(0, Node::json_bytes));
-                directory.children.extend(child);
-                Ok(*bytes_left > 0)
-            })?;
-        }
+        let mut add = |path: Bytes, file: Option<&Found>| {
+            let child = match file {
+                _ if !path::is_valid(&path) || path::is_hidden(&path, &directory.path) => None,
+                Some(found) => Some(self.file_of(path, found)?),
+                None if subdirectories.insert(path.clone()) => self.directory(&path)?,
+                None => None,
+            };
+            *bytes_left = bytes_left.saturating_sub(child.as_ref().map_or(0, Node::json_bytes));
+            directory.children.extend(child);
+            Ok(*bytes_left > 0)
+        };
+        self.scan_keys(&directory.path, &mut add)?;
+        self.scan_directories(&directory.path, |path| add(path, None))?;
         directory.children.sort_by(|a, b| a.path.cmp(&b.path));
         directory.children.shrink_to_fit();
         for child in &mut directory.children {
@@ -94,21 +94,14 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Calls `each` with the path of every child, and the version of a file, until it returns false.
-    /// The contents of subdirectories are skipped.
-    fn scan_children(
-        self,
-        prefix: &[u8],
-        directory: &[u8],
-        mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>,
-    ) -> Result<()> {
-        let (start, end) = path::range_below(&path::concat(prefix, directory));
+    /// Calls `each` with the path of every child that keys make, and the version of a file, until it
+    /// returns false. The contents of subdirectories are skipped.
+    fn scan_keys(self, directory: &[u8], mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>) -> Result<()> {
+        let (start, end) = path::range_below(directory);
         let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end))?;
         while let Some((key, found)) = scan.next_key(self.view.upper())? {
             let slash = (start.len()..key.len()).find(|at| key[*at] == b'/');
-            let child = key.slice(prefix.len()..slash.unwrap_or(key.len()));
-            let file = (prefix.is_empty() && slash.is_none()).then_some(&found);
-            if path::is_valid(&child) && !path::is_hidden(&child, directory) && !each(child, file)? {
+            if !each(key.slice(..slash.unwrap_or(key.len())), slash.is_none().then_some(&found))? {
                 break;
             }
             if let Some(slash) = slash {
@@ -119,32 +112,99 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Returns a key in a directory, or `None` if the directory is empty.
-    pub(super) fn first_below(self, path: &[u8]) -> Result<Option<Found>> {
-        for prefix in NODE_PREFIXES {
-            let (start, end) = path::range_below(&path::concat(prefix, path));
-            if let Some((_, found)) = self.view.scan(&KeyRange::Between(start, end))?.next_key(self.view.upper())? {
-                return Ok(Some(found));
+    /// Like [`Self::scan_keys`], for the children that records of directories make.
+    fn scan_directories(self, directory: &[u8], mut each: impl FnMut(Bytes) -> Result<bool>) -> Result<()> {
+        let (start, end) = path::range_below(&path::concat(DIRECTORY, directory));
+        let mut next = start.clone();
+        while let Some((name, _)) = self.first_record(&next, &end) {
+            let slash = (start.len()..name.len()).find(|at| name[*at] == b'/');
+            if !each(name.slice(DIRECTORY.len()..slash.unwrap_or(name.len())))? {
+                break;
             }
+            next = slash.map_or_else(|| path::concat(&name, &[0]), |slash| path::range_below(&name[..slash]).1);
         }
-        Ok(None)
+        Ok(())
     }
 
-    pub(super) fn directory_record(self, path: &[u8]) -> Result<Option<Found>> {
-        records::find(self.view, &path::concat(DIRECTORY, path))
+    /// Returns the index that created the first node in a directory. `None` if the directory is empty.
+    pub(super) fn first_below(self, path: &[u8]) -> Result<Option<i64>> {
+        let (start, end) = path::range_below(path);
+        if let Some((_, found)) = self.view.scan(&KeyRange::Between(start, end))?.next_key(self.view.upper())? {
+            return Ok(Some(found.version.create));
+        }
+        let (start, end) = path::range_below(&path::concat(DIRECTORY, path));
+        Ok(self.first_record(&start, &end).map(|(_, created)| created))
     }
 
-    pub(super) fn expiry(self, path: &[u8]) -> Result<Option<Expiry>> {
-        records::find(self.view, &path::concat(EXPIRY, path))?.map_or(Ok(None), |found| records::decode(self.view, &found))
+    /// Returns whether a file in `range` has a TTL, and whether a directory with a TTL may contain keys
+    /// of `range`.
+    pub fn expiring(self, range: &KeyRange) -> Result<(bool, bool)> {
+        let start = range.start();
+        let in_directory = |path: &Bytes| {
+            let (first, end) = path::range_below(path);
+            let overlaps = *start < end && range.ends_after(&first);
+            overlaps && self.directory_created(path).is_some_and(|created| self.expires(path, created).is_some())
+        };
+        let mut is_in_directory = (1..start.len().min(path::BYTES_MAX + 1)).any(|length| in_directory(&start.slice(..length)));
+        let (mut next, (_, end)) = (path::concat(EXPIRY, start), path::range_below(EXPIRY));
+        while let Some((name, _)) = self.first_record(&next, &end)
+            && range.ends_after(&name[EXPIRY.len()..])
+        {
+            let path = name.slice(EXPIRY.len()..);
+            if self.key(&path)?.is_some_and(|file| self.expires(&path, file.revision.main).is_some()) {
+                return Ok((true, is_in_directory));
+            }
+            is_in_directory |= in_directory(&path);
+            next = path::concat(&name, &[0]);
+        }
+        Ok((false, is_in_directory))
+    }
+
+    /// Returns the write of the tree that created this revision, if there is one.
+    pub fn write_at(self, main: i64) -> Option<LastWrite> {
+        let records = self.tree.records.read();
+        let (_, record) = records.get(LAST_WRITE, main).filter(|(changed, _)| *changed == main)?;
+        LastWrite::decode(record.value.clone()).ok()
+    }
+
+    /// Returns the index that created the record of a directory.
+    pub(super) fn directory_created(self, path: &[u8]) -> Option<i64> {
+        Some(self.tree.records.read().get(&path::concat(DIRECTORY, path), self.view.upper().main)?.1.created)
+    }
+
+    pub(super) fn expiry(self, path: &[u8]) -> Option<Expiry> {
+        let records = self.tree.records.read();
+        Expiry::decode(&records.get(&path::concat(EXPIRY, path), self.view.upper().main)?.1.value[..]).ok()
+    }
+
+    /// Returns the version of a key, if the key exists.
+    pub(super) fn key(self, key: &Bytes) -> Result<Option<Found>> {
+        Ok(self.view.newest(key)?.filter(|found| !found.version.tombstone))
+    }
+
+    /// Returns the name of the first record in `[start, end)`, and the index that created it.
+    fn first_record(self, start: &[u8], end: &[u8]) -> Option<(Bytes, i64)> {
+        let records = self.tree.records.read();
+        records.scan(start, self.view.upper().main, |name| name < end).next().map(|record| (record.name.clone(), record.created))
     }
 
     fn file_of(self, path: Bytes, found: &Found) -> Result<Node> {
         let value = Some(decode_record(self.view.record(found)?, found.revision)?.value);
-        self.with_expiry(Node { path, value, modified: found.revision.main, created: found.version.create, ..Node::default() })
+        Ok(self.with_expiry(Node {
+            path,
+            value,
+            modified: found.revision.main,
+            created: found.version.create,
+            ..Node::default()
+        }))
     }
 
-    fn with_expiry(self, node: Node) -> Result<Node> {
-        let expiry = self.expiry(&node.path)?.filter(|expiry| expiry.modified == node.modified);
-        Ok(Node { expires_millis: expiry.map(|expiry| expiry.at_millis), ..node })
+    fn with_expiry(self, node: Node) -> Node {
+        Node { expires_millis: self.expires(&node.path, node.modified), ..node }
+    }
+
+    /// Returns when the node with this path and index expires.
+    fn expires(self, path: &[u8], modified: i64) -> Option<u64> {
+        self.expiry(path).filter(|expiry| expiry.modified == modified).map(|expiry| expiry.at_millis)
     }
 }

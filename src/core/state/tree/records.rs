@@ -1,25 +1,42 @@
-//! The keys that hold what files cannot: empty directories, times of expiry, and actions.
+//! The records that hold what files cannot: empty directories, times of expiry, and actions.
 //!
-//! They sort before `/`, so no range or permission that begins at a path contains them. Clients of
-//! the v3 API can still overwrite them. A malformed record counts as absent.
+//! Their names sort before `/`, so no name is a path. A malformed record counts as absent.
 
 use bytes::Bytes;
 use prost::Message;
 
 use super::Action;
-use crate::mvcc::{Found, View, value_of};
-use quorate_storage::backend::Result;
 
+/// The beginning of all names of records.
+pub const PREFIX: &[u8] = b"!v2/";
 /// Followed by the path of a directory. The value is empty.
-pub const DIRECTORY: &[u8] = b"!v2/dir";
-/// Followed by the path of a node. The value is an [`Expiry`].
+pub(crate) const DIRECTORY: &[u8] = b"!v2/dir";
+/// Followed by the path of a node. The value is an `Expiry`.
 pub const EXPIRY: &[u8] = b"!v2/ttl";
 /// The value is a [`LastWrite`].
-pub const LAST_WRITE: &[u8] = b"!v2/write";
+pub(crate) const LAST_WRITE: &[u8] = b"!v2/write";
+
+/// One version of a record, as it is stored.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Record {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub name: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: Bytes,
+    /// The main revision that created the record. 0 if this version deletes it.
+    #[prost(int64, tag = "3")]
+    pub created: i64,
+}
+
+impl Record {
+    pub(crate) fn exists(&self) -> bool {
+        self.created != 0
+    }
+}
 
 /// The time at which a node expires.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub struct Expiry {
+pub(crate) struct Expiry {
     /// Milliseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub at_millis: u64,
@@ -42,12 +59,7 @@ pub struct LastWrite {
     pub is_event: bool,
 }
 
-/// Returns the version of a key, if the key exists.
-pub fn find(view: &View, key: &Bytes) -> Result<Option<Found>> {
-    Ok(view.newest(key)?.filter(|found| !found.version.tombstone))
-}
-
-/// Decodes the value of a version.
-pub fn decode<M: Message + Default>(view: &View, found: &Found) -> Result<Option<M>> {
-    Ok(M::decode(value_of(&view.record_in_place(found)?, found.revision)?).ok())
+/// Whether a key has the name of a record.
+pub fn is_record(key: &[u8]) -> bool {
+    key.starts_with(PREFIX) && (key == LAST_WRITE || [DIRECTORY, EXPIRY].iter().any(|kind| super::path::is_below(key, kind)))
 }

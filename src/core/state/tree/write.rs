@@ -1,4 +1,4 @@
-//! Checks a write against the tree, and plans its changes of keys. The rules are those of etcd 3.4.
+//! Checks a write against the tree, and plans its changes. The rules are those of etcd 3.4.
 //! etcd 3.7 still has the v2 store, in `server/etcdserver/api/v2store/store.go`.
 
 use bytes::Bytes;
@@ -74,14 +74,14 @@ pub struct TreeReply {
     pub is_incomplete: bool,
 }
 
-/// A change of the store.
+/// A change of keys or of records.
 pub enum KeyChange {
     Put(Bytes, Bytes),
     Delete(Bytes),
     DeleteBelow(Bytes),
 }
 
-/// The changes of keys that carry out a write, and the event for its reply.
+/// The changes that carry out a write, and the event for its reply.
 pub struct Plan {
     pub event: Event,
     pub changes: Vec<KeyChange>,
@@ -174,7 +174,7 @@ impl Planner<'_> {
     }
 
     fn expire(&mut self) -> Result<Event, Failure> {
-        let recorded = self.tree.expiry(&self.path)?.map(|expiry| expiry.at_millis);
+        let recorded = self.tree.expiry(&self.path).map(|expiry| expiry.at_millis);
         self.refuse_if(recorded != self.write.expires_millis, Problem::CompareFailed)?;
         let nodes = [self.tree.file(&self.path)?, self.tree.directory(&self.path)?];
         if let Some(expired) = nodes.into_iter().flatten().find(|node| node.expires_millis.is_some()) {
@@ -209,7 +209,7 @@ impl Planner<'_> {
     /// Adds the missing records of parents. Parents that the user may not write are only implied.
     fn make_parents(&mut self) -> Result<(), Failure> {
         for parent in path::parents(&self.path) {
-            if self.tree.scope.has_directory(&parent) && self.tree.directory_record(&parent)?.is_none() {
+            if self.tree.scope.has_directory(&parent) && self.tree.directory_created(&parent).is_none() {
                 if self.tree.file(&parent)?.is_some() {
                     return Err(Failure::Refused(Problem::NotDirectory.at(&parent)));
                 }
@@ -233,8 +233,8 @@ impl Planner<'_> {
             let value = node.value.insert(kept.unwrap_or_else(|| self.write.value.clone()));
             self.changes.push(KeyChange::Put(self.path.clone(), value.clone()));
             node.created = previous.as_ref().map_or(self.index, |previous| previous.created);
-        } else if let Some(record) = self.tree.directory_record(&self.path)? {
-            node.created = record.version.create;
+        } else if let Some(created) = self.tree.directory_created(&self.path) {
+            node.created = created;
         } else {
             self.changes.push(KeyChange::Put(path::concat(DIRECTORY, &self.path), Bytes::new()));
         }

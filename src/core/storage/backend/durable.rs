@@ -9,6 +9,9 @@ pub struct Sizes {
     pub allocated: u64,
     /// Size of the pages that are in use.
     pub in_use: u64,
+    /// What counts for the space quota: `in_use`, or the size of the same data in etcd if that is
+    /// smaller.
+    pub charged: u64,
 }
 
 /// Ordered tables with read transactions and atomic, synced commits.

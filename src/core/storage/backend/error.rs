@@ -24,6 +24,9 @@ pub enum BackendError {
     Damaged { table: &'static str, key: Vec<u8> },
     #[error("table {table} should have {counted} rows, but {found} were found; {DAMAGE_REMEDY}")]
     RowCount { table: &'static str, counted: u64, found: u64 },
+    /// The state or a log entry belongs to a newer build.
+    #[error("the cluster has format {found}, this program knows formats up to {known}; use a newer quorate")]
+    NewerFormat { found: u32, known: u32 },
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
     Missing(crate::revision::Revision),
@@ -35,7 +38,7 @@ impl BackendError {
         match self {
             Self::Damaged { .. } | Self::DamagedFile { .. } | Self::RowCount { .. } | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),
-            Self::Io { .. } | Self::DiskFull { .. } => false,
+            Self::Io { .. } | Self::DiskFull { .. } | Self::NewerFormat { .. } => false,
         }
     }
 }

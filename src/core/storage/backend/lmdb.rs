@@ -11,6 +11,7 @@
 
 mod environment;
 mod estimate;
+mod etcd_size;
 mod packing;
 mod read;
 mod read_ahead;
@@ -23,7 +24,7 @@ mod write;
 
 use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
-use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
+use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls, types::Bytes as Raw};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
@@ -35,7 +36,10 @@ use self::{
     removal::GradualRemoval,
     write::LmdbBatch,
 };
-use super::{BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages, table::SECOND_RECORD_TREE};
+use super::{
+    BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
+    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE},
+};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -51,7 +55,7 @@ const READERS_MAX: u32 = 4096;
 const READER_BYTES: u64 = 64;
 
 /// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
-const ADDED_LATER: [Table; 5] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota];
+const ADDED_LATER: [Table; 6] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota, Table::Tree];
 
 /// An open LMDB file.
 pub struct Lmdb {
@@ -87,17 +91,31 @@ impl Lmdb {
         let env = open_env(path, &place, flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
+        let exists =
+            |name| env.open_database::<Raw, Raw>(&txn, Some(name)).map(|tree| tree.is_some()).map_err(fault(&place, "open"));
+        let is_uncounted = exists(Table::Record.name())? && !exists(ETCD_SIZE_TREE)?;
         let mut open = |name| env.create_database(&mut txn, Some(name)).map(Some).map_err(fault(&place, "open"));
         let trees = Table::ALL.into_iter().map(|table| open(table.name())).collect::<Result<_>>()?;
-        let second_records = open(SECOND_RECORD_TREE)?;
+        let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
         txn.commit().map_err(fault(&place, "open"))?;
-        Self::new(env, trees, second_records, place)
+        let lmdb = Self::new(env, trees, others, place)?;
+        if is_uncounted {
+            // The first commit counts the records, so that the space quota is right from the start.
+            lmdb.commit(&mut |_| Ok(()))?;
+        }
+        Ok(lmdb)
     }
 
-    fn new(env: Env<WithoutTls>, trees: Vec<Option<Tree>>, second_records: Option<Tree>, place: String) -> Result<Self> {
+    fn new(
+        env: Env<WithoutTls>,
+        trees: Vec<Option<Tree>>,
+        [second_records, etcd_size]: [Option<Tree>; 2],
+        place: String,
+    ) -> Result<Self> {
         let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
-        let file = OpenFile { trees, second_records, page_bytes, dictionaries: Dictionaries::default(), place, handle };
+        let file =
+            OpenFile { trees, second_records, etcd_size, page_bytes, dictionaries: Dictionaries::default(), place, handle };
         let environment = Environment { readers: Readers::new(&env), file: Arc::new(file), writeback: None, env };
         Ok(Self { environment, packing: Mutex::default() })
     }
@@ -127,10 +145,11 @@ impl Lmdb {
             }
             tables.push(opened);
         }
-        let second_records = env.open_database(&txn, Some(SECOND_RECORD_TREE)).map_err(fault(&place, "open"))?;
+        let open = |name| env.open_database(&txn, Some(name)).map_err(fault(&place, "open"));
+        let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
-        Self::new(env, tables, second_records, place)
+        Self::new(env, tables, others, place)
     }
 }
 
@@ -147,7 +166,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
     let mut map_bytes = map_bytes(path);
     loop {
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
-        options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32 + 1).max_readers(READERS_MAX);
+        options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32 + 2).max_readers(READERS_MAX);
         // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
         // used only together with READ_ONLY.
         #[expect(unsafe_code, reason = "some of LMDB's flags give up safety; these do not")]
@@ -229,9 +248,15 @@ impl Durable for Lmdb {
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
         let deleted = self.environment.write(|txn| {
-            let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
+            let file = &self.environment.file;
+            let before = file.counted_etcd_size(txn)?;
+            let mut batch = LmdbBatch::new(txn, file)?;
             fill(&mut batch)?;
-            Ok(batch.deleted_records)
+            let (deleted, after) = (batch.deleted_records, before.saturating_add_signed(batch.etcd_bytes));
+            if file.etcd_size(txn)? != Some(after) {
+                file.set_etcd_size(txn, after)?;
+            }
+            Ok(deleted)
         })?;
         self.packing.lock().deleted += deleted;
         Ok(())
@@ -243,7 +268,9 @@ impl Durable for Lmdb {
 
     fn sizes(&self) -> Result<Sizes> {
         let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
-        Ok(Sizes { allocated: allocated(&self.environment.env), in_use })
+        let txn = self.environment.env.read_txn().map_err(fault(&self.environment.file.place, "size"))?;
+        let charged = self.environment.file.size_in_etcd(&txn)?.map_or(in_use, |in_etcd| in_etcd.min(in_use));
+        Ok(Sizes { allocated: allocated(&self.environment.env), in_use, charged })
     }
 
     fn bytes_max(&self) -> u64 {

@@ -30,7 +30,10 @@
 
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
-use super::{Row, Table, table::SECOND_RECORD_TREE};
+use super::{
+    Row, Table,
+    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE},
+};
 
 /// In files above this size the leaves are not checked at the start, which would take too long.
 /// Scans check them with [`check_leaf`].
@@ -170,7 +173,7 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, g
         }
         let name = String::from_utf8_lossy(row.key).into_owned();
         // A table with a damaged name would be created again, empty.
-        if Table::from_name(&name).is_none() && name != SECOND_RECORD_TREE {
+        if Table::from_name(&name).is_none() && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str()) {
             return damage(format!("it has an unknown table, {name:?}"));
         }
         trees.push((name, Tree::read(row.value)));

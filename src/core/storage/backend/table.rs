@@ -14,6 +14,7 @@
 //! token    SHA-256 of the token's letters(32)     index(8) renewed(8) user         issued and last renewed by these entries
 //! dictionary  number(1)                           zstd dictionary                  never changed or removed
 //! quota    prefix                                 encoded storage.Quota            prefix quotas
+//! tree     main(8) sub(4)                         a version of a record            directories and TTLs of the v2 API
 //! meta     name                                   see `meta`
 //!
 //! Version  flags(1) create(8) version(8) lease(8) size(varint), integers little-endian
@@ -47,11 +48,12 @@ pub enum Table {
     Token,
     Dictionary,
     Quota,
+    Tree,
 }
 
 impl Table {
     /// All tables, in the order in which a snapshot contains them.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Record,
         Self::Index,
         Self::Long,
@@ -65,6 +67,7 @@ impl Table {
         Self::Token,
         Self::Dictionary,
         Self::Quota,
+        Self::Tree,
     ];
 
     /// The name on disk and in snapshots.
@@ -83,6 +86,7 @@ impl Table {
             Self::Token => "token",
             Self::Dictionary => "dictionary",
             Self::Quota => "quota",
+            Self::Tree => "tree",
         }
     }
 
@@ -94,6 +98,8 @@ impl Table {
 
 /// The name of the second LMDB tree of [`Table::Record`]. See `lmdb/records.rs`.
 pub(crate) const SECOND_RECORD_TREE: &str = "record2";
+/// The name of the LMDB tree with the size of the records. See `lmdb/etcd_size.rs`.
+pub(crate) const ETCD_SIZE_TREE: &str = "etcd_size";
 /// Longest key that LMDB accepts in its default build.
 pub const BACKEND_KEY_BYTES_MAX: usize = 511;
 /// Bytes of an index key after the escaped key: the terminator and the inverted revision.
@@ -264,6 +270,8 @@ pub mod meta {
     pub const DOWNGRADE: &[u8] = b"downgrade";
     /// Random id that the cluster got when it began, little-endian u64.
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
+    /// Format of the cluster, little-endian u32; absent until an entry raises it.
+    pub const FORMAT: &[u8] = b"format";
     /// Present while authentication is enabled.
     pub const AUTH_ENABLED: &[u8] = b"auth_enabled";
     /// Revision of users and roles, little-endian u64; absent while it is 1.

@@ -56,6 +56,7 @@ pub(super) struct OpenFile {
     /// created when the file is opened for writing.
     pub trees: Vec<Option<Tree>>,
     pub second_records: Option<Tree>,
+    pub etcd_size: Option<Tree>,
     pub page_bytes: usize,
     pub dictionaries: Dictionaries,
     /// The path of the file, for error messages.

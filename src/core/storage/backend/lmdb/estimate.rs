@@ -34,7 +34,7 @@ impl Durable for SizeEstimate {
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        Ok(Sizes { allocated: self.bytes(), in_use: self.bytes() })
+        Ok(Sizes { allocated: self.bytes(), in_use: self.bytes(), charged: self.bytes() })
     }
 }
 

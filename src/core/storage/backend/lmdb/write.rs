@@ -5,6 +5,7 @@ use heed::{PutFlags, RwTxn};
 use super::{
     super::{Batch, Result, Table},
     environment::{OpenFile, Tree, fault},
+    etcd_size::{record_bytes, row_bytes},
     records::RecordTrees,
     rows::checksum,
 };
@@ -16,6 +17,8 @@ pub(crate) struct LmdbBatch<'a, 't> {
     /// The last key of the front when the batch began. Empty if there was none.
     front_end: Vec<u8>,
     pub deleted_records: usize,
+    /// By how much the batch changes the size of the records in etcd.
+    pub etcd_bytes: i64,
     /// Buffer for the value and checksum of the row that is being written.
     row: Vec<u8>,
 }
@@ -25,13 +28,22 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         let records = file.record_trees(txn)?;
         let last = records.front.last(txn).map_err(fault(&file.place, "read"))?;
         let front_end = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
-        Ok(Self { txn, file, records, front_end, deleted_records: 0, row: Vec::new() })
+        Ok(Self { txn, file, records, front_end, deleted_records: 0, etcd_bytes: 0, row: Vec::new() })
     }
 
     /// Moves the first record of the back to the front. The batch must not be used for other writes.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         self.write(self.records.front, Table::Record, key, value, PutFlags::APPEND)?;
-        self.delete(Table::Record, key)
+        self.records.back.delete(self.txn, key).map(drop).map_err(fault(&self.file.place, "write"))
+    }
+
+    /// Takes a record out of `etcd_bytes`, before it is replaced or deleted.
+    fn subtract(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        if table == Table::Record {
+            let row = self.tree(table, key).get(self.txn, key).map_err(fault(&self.file.place, "read"))?;
+            self.etcd_bytes -= row.map_or(0, |row| row_bytes(key, row).cast_signed());
+        }
+        Ok(())
     }
 
     fn tree(&self, table: Table, key: &[u8]) -> Tree {
@@ -43,6 +55,9 @@ impl<'a, 't> LmdbBatch<'a, 't> {
     }
 
     fn write(&mut self, tree: Tree, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
+        if table == Table::Record {
+            self.etcd_bytes += record_bytes(key, value).cast_signed();
+        }
         self.row.clear();
         self.row.extend_from_slice(value);
         self.row.extend_from_slice(&checksum(table, key, value));
@@ -52,6 +67,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
 impl Batch for LmdbBatch<'_, '_> {
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        self.subtract(table, key)?;
         self.write(self.tree(table, key), table, key, value, PutFlags::empty())
     }
 
@@ -60,6 +76,7 @@ impl Batch for LmdbBatch<'_, '_> {
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        self.subtract(table, key)?;
         self.deleted_records += usize::from(table == Table::Record);
         self.tree(table, key).delete(self.txn, key).map(drop).map_err(fault(&self.file.place, "write"))
     }

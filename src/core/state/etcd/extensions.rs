@@ -1,0 +1,77 @@
+//! Imports what etcd does not have: prefix quotas and the records of the tree.
+//!
+//! etcd keeps their buckets while it changes the keys. So they are added after the keys and the
+//! log, and the usage of each prefix quota is counted again.
+
+use std::sync::Arc;
+
+use prost::Message;
+use quorate_proto::storage::Quota;
+
+use super::{
+    buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
+    error::{Result, damaged},
+    inspect::last_revision,
+};
+use crate::{
+    mvcc::{MvccStore, View},
+    prefix_quota::PrefixQuotaChange,
+    tree::{OLDEST_ROW, Records, Tree, old_format},
+};
+use quorate_storage::{
+    backend::{self, Backend, BackendError, Durable, Table},
+    bbolt::{Database, ReadAt},
+};
+
+/// The contents of Quorate's own buckets.
+#[derive(Default)]
+pub struct Extensions {
+    pub(super) quotas: Vec<Quota>,
+    pub(super) tree: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Whether etcd has written the file. Only etcd stores the cluster version.
+    pub(super) is_from_etcd: bool,
+}
+
+impl Extensions {
+    /// Reads and checks the buckets.
+    pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
+        let rows = |bucket| -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+            let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else { return Ok(Vec::new()) };
+            while let Some((key, value)) = rows.next()? {
+                all.push((key.to_vec(), value.to_vec()));
+            }
+            Ok(all)
+        };
+        let quota = |(key, value): (Vec<u8>, Vec<u8>)| {
+            let quota = Quota::decode(&value[..]).ok().filter(|quota| quota.prefix == key);
+            quota.ok_or_else(|| damaged(PREFIX_QUOTAS, &key, "its value is not the quota of this prefix"))
+        };
+        let (quotas, tree) = (rows(PREFIX_QUOTAS)?.into_iter().map(quota).collect::<Result<_>>()?, rows(TREE)?);
+        if !tree.is_empty() {
+            let revision = last_revision(file)?.max(super::compact_revision(file)?).max(1);
+            match Records::from_rows(tree.iter().map(|(key, value)| Ok((&key[..], &value[..]))), revision) {
+                Err(BackendError::Damaged { key, .. }) => return Err(damaged(TREE, &key, "it is not a record of this backup")),
+                checked => drop(checked?),
+            }
+        }
+        Ok(Self { quotas, tree, is_from_etcd: !rows(CLUSTER)?.is_empty() })
+    }
+
+    /// Adds them to a store that has all its keys.
+    pub fn add_to(mut self, store: &Arc<dyn Durable>) -> backend::Result<()> {
+        let keys = Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(store))?))?);
+        let view = || View::new(keys.backend().state(), keys.current_revision());
+        // Any user of etcd may have written keys with the names of records. They must stay keys.
+        if self.tree.is_empty() && self.is_from_etcd && !old_format::keys(&view())?.is_empty() {
+            self.tree.push((OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
+        }
+        store.commit(&mut |batch| self.tree.iter().try_for_each(|(key, value)| batch.put(Table::Tree, key, value)))?;
+        let records = Tree::load(Arc::clone(&keys))?.records.into_inner();
+        for quota in self.quotas {
+            let mut counted = PrefixQuotaChange::count(quota, &view())?;
+            counted.add_directories(&records);
+            store.commit(&mut |batch| batch.put(Table::Quota, &counted.quota.prefix, &counted.quota.encode_to_vec()))?;
+        }
+        Ok(())
+    }
+}

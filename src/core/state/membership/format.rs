@@ -1,0 +1,38 @@
+//! The format of the replicated state and its commands, and the entry that raises it.
+//!
+//! Members of different builds must apply each entry in the same way. So a build that changes what
+//! an entry does gets the next format number, and behaves as before until the cluster has that
+//! format. One entry raises it, after every member has reported that it knows the format.
+//!
+//! | format | change |
+//! |---|---|
+//! | 1 | the first builds |
+//! | 2 | prefix quotas, downgrades and repairs. No entry raises it: each such request checks the members |
+//! | 3 | the records of the [tree](crate::tree) have their own table |
+
+use quorate_storage::backend::{BackendError, Result};
+
+/// The format from which the records of the tree are no keys any more.
+pub const TREE_TABLE_FORMAT: u32 = 3;
+/// The newest format that this build knows.
+pub const FORMAT: u32 = TREE_TABLE_FORMAT;
+
+/// The command that raises the format of the cluster.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct FormatChange {
+    #[prost(uint32, tag = "1")]
+    pub format: u32,
+    /// The members that have reported it. The command has no effect if another one was added since.
+    #[prost(fixed64, repeated, tag = "2")]
+    pub members: Vec<u64>,
+}
+
+/// Returns the format in the version that a member reports, such as `3.7.1+3`.
+pub fn format_of(version: &str) -> u32 {
+    version.split_once('+').and_then(|(_, format)| format.parse().ok()).unwrap_or(1)
+}
+
+/// Fails if this build does not know a format.
+pub(super) fn check_format(found: u32) -> Result<u32> {
+    if found > FORMAT { Err(BackendError::NewerFormat { found, known: FORMAT }) } else { Ok(found) }
+}

@@ -1,0 +1,49 @@
+//! The keys and the records together, and consistent reads of both.
+
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+
+use super::{Reader, Records, Scope, old_format};
+use crate::mvcc::{MvccStore, RevisionRefusal, View};
+use quorate_storage::backend::{Result, Table};
+
+/// How often a read of the current revision is repeated because the records were replaced.
+const READ_ATTEMPTS: usize = 3;
+
+/// The tree, shared by the apply thread and readers.
+pub struct Tree {
+    store: Arc<MvccStore>,
+    /// Apply changes them before it publishes a revision. Readers lock them for single lookups.
+    pub records: RwLock<Records>,
+}
+
+impl Tree {
+    /// Reads the records of a store that has no changes in memory.
+    pub fn load(store: Arc<MvccStore>) -> Result<Self> {
+        let view = View::new(store.backend().state(), store.current_revision());
+        let stored = Records::from_rows(view.disk()?.scan(Table::Tree, &[])?, view.upper().main)?;
+        Ok(Self { records: RwLock::new(stored.map_or_else(|| old_format::load(&view), Ok)?), store })
+    }
+
+    /// Like [`MvccStore::read_at`]. A revision whose records are forgotten counts as compacted.
+    pub fn read_at<T>(
+        &self,
+        revision: i64,
+        scope: Scope,
+        mut read: impl FnMut(Reader<'_>) -> Result<T>,
+    ) -> Result<std::result::Result<(T, i64), RevisionRefusal>> {
+        for _ in 0..if revision > 0 { 1 } else { READ_ATTEMPTS } {
+            let checked = |view: &View| {
+                let given = read(Reader { tree: self, view, scope })?;
+                Ok((view.upper().main >= self.records.read().oldest()).then_some(given))
+            };
+            match self.store.read_at(revision, checked)? {
+                Ok((Some(given), current)) => return Ok(Ok((given, current))),
+                Ok((None, _)) => {}
+                Err(refusal) => return Ok(Err(refusal)),
+            }
+        }
+        Ok(Err(RevisionRefusal::Compacted))
+    }
+}

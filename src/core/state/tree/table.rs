@@ -1,0 +1,171 @@
+//! The records of the tree with their recent history: in memory, and in [`Table::Tree`].
+//!
+//! Each version is a row whose key is its revision. The row at revision 0 holds the oldest readable
+//! revision. It exists as soon as the table is in use; until then see [`super::old_format`].
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::Bound,
+};
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::{
+    path,
+    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, Record},
+};
+use quorate_storage::{
+    backend::{
+        BackendError, Generation, Result, Row, Table,
+        table::{from_revision_key, revision_key},
+    },
+    revision::Revision,
+};
+
+/// The key of the row that holds the oldest readable revision, as a little-endian i64.
+pub(crate) const OLDEST_ROW: [u8; 12] = [0; 12];
+/// Past revisions at which a wait may begin. Source: etcd 3.4, `etcdserver/api/v2store/store.go`.
+pub const HISTORY_REVISIONS: i64 = 1000;
+/// Changes that are kept for reads in progress and for slow waits. Older ones are forgotten as in a
+/// compaction, unless they belong to the last [`HISTORY_REVISIONS`].
+pub(super) const CHANGES_MAX: usize = 50_000;
+
+/// All records. Only apply changes them.
+#[derive(Default)]
+pub struct Records {
+    /// The versions of each name, oldest first.
+    versions: BTreeMap<Bytes, VecDeque<(Revision, Record)>>,
+    /// The changes from `oldest` on, in order.
+    changes: VecDeque<(Revision, Bytes)>,
+    /// The times of expiry, with the names of their records.
+    deadlines: BTreeSet<(u64, Bytes)>,
+    /// The oldest main revision that can be read.
+    oldest: i64,
+    /// Whether changes are written to the table. Otherwise the records are copies of keys.
+    has_table: bool,
+}
+
+impl Records {
+    /// Creates records that are copies of keys, and can be read from `oldest` on.
+    pub(super) fn without_table(oldest: i64) -> Self {
+        Self { oldest, ..Self::default() }
+    }
+
+    /// Begins to use the table, without any records.
+    pub(crate) fn with_table(oldest: i64, out: &Generation) -> Self {
+        out.put_small(Table::Tree, &OLDEST_ROW, &oldest.to_le_bytes());
+        Self { oldest, has_table: true, ..Self::default() }
+    }
+
+    /// Reads the rows of the table, which belong to a store at revision `current`. `None` if the
+    /// table is not in use.
+    pub(crate) fn from_rows<'a>(mut rows: impl Iterator<Item = Result<Row<'a>>>, current: i64) -> Result<Option<Self>> {
+        let damaged = |key: &[u8]| BackendError::Damaged { table: Table::Tree.name(), key: key.to_vec() };
+        let Some((key, oldest)) = rows.next().transpose()? else { return Ok(None) };
+        let oldest = oldest.try_into().ok().map(i64::from_le_bytes).filter(|oldest| key == OLDEST_ROW && *oldest <= current);
+        let mut records = Self { oldest: oldest.ok_or_else(|| damaged(key))?, has_table: true, ..Self::default() };
+        for row in rows {
+            let (key, value) = row?;
+            let revision = from_revision_key(key).filter(|revision| (1..=current).contains(&revision.main));
+            let (revision, record) = revision.zip(Record::decode(value).ok()).ok_or_else(|| damaged(key))?;
+            records.remember(revision, record);
+        }
+        Ok(Some(records))
+    }
+
+    /// Whether the records have their own table. Otherwise they are keys.
+    pub fn has_table(&self) -> bool {
+        self.has_table
+    }
+
+    /// The oldest main revision that can be read.
+    pub fn oldest(&self) -> i64 {
+        self.oldest
+    }
+
+    /// Returns a record as it was at main revision `main`, and the main revision of its last change.
+    pub(crate) fn get(&self, name: &[u8], main: i64) -> Option<(i64, &Record)> {
+        version_at(self.versions.get(name)?, main)
+    }
+
+    /// Returns the records from `start` on, as they were at `main`, while `continues` holds for
+    /// their names.
+    pub(crate) fn scan(&self, start: &[u8], main: i64, continues: impl Fn(&[u8]) -> bool) -> impl Iterator<Item = &Record> {
+        let names = self.versions.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+        names.take_while(move |(name, _)| continues(name)).filter_map(move |(_, versions)| Some(version_at(versions, main)?.1))
+    }
+
+    /// Returns the paths with this prefix of the directories that prefix quotas count.
+    pub(crate) fn counted_directories(&self, prefix: &[u8]) -> Vec<Bytes> {
+        let start = path::concat(DIRECTORY, prefix);
+        let records = self.scan(&start, i64::MAX, |name| self.has_table && name.starts_with(&start));
+        records.map(|record| record.name.slice(DIRECTORY.len()..)).collect()
+    }
+
+    /// Returns the nodes that expire, as times and paths, the earliest first.
+    pub fn deadlines(&self) -> impl Iterator<Item = (u64, Bytes)> {
+        self.deadlines.iter().map(|(at_millis, name)| (*at_millis, name.slice(EXPIRY.len()..)))
+    }
+
+    /// Adds a version at main revision `main`, which no reader may see yet.
+    pub(crate) fn add(&mut self, main: i64, record: &Record, out: &Generation) {
+        let last = self.changes.back().map(|(last, _)| *last).filter(|last| last.main == main);
+        let (revision, row) = (Revision::new(main, last.map_or(0, |last| last.sub + 1)), record.encode_to_vec());
+        if self.has_table {
+            out.put_small(Table::Tree, &revision_key(revision), &row);
+        }
+        // It is copied, so that it does not keep a whole log entry in memory.
+        self.remember(revision, Record::decode(&row[..]).expect("it was encoded just above"));
+        while self.changes.len() > CHANGES_MAX
+            && let Some(first) = self.changes.front().map(|(first, _)| first.main)
+            && first < main - HISTORY_REVISIONS
+        {
+            self.forget_before(first + 1, out);
+        }
+    }
+
+    pub(super) fn remember(&mut self, revision: Revision, record: Record) {
+        let versions = self.versions.entry(record.name.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        if let Some(replaced) = versions.back().and_then(|(_, replaced)| deadline(replaced)) {
+            self.deadlines.remove(&replaced);
+        }
+        self.deadlines.extend(deadline(&record));
+        if revision.main >= self.oldest {
+            self.changes.push_back((revision, record.name.clone()));
+        }
+        versions.push_back((revision, record));
+    }
+
+    /// Removes the versions that no read at `main` or later needs.
+    pub(crate) fn forget_before(&mut self, main: i64, out: &Generation) {
+        let (before, mut forgotten) = (self.oldest, Vec::new());
+        while let Some((changed, name)) = self.changes.pop_front_if(|(changed, _)| changed.main < main) {
+            let versions = self.versions.get_mut(&name).expect("a change that is not forgotten has its version");
+            let is_needless = |(revision, record): &mut (Revision, Record)| {
+                *revision < changed || *revision == changed && (!record.exists() || name == LAST_WRITE)
+            };
+            while let Some((revision, _)) = versions.pop_front_if(is_needless) {
+                forgotten.push(revision_key(revision));
+            }
+            if versions.is_empty() {
+                self.versions.remove(&name);
+            }
+            self.oldest = changed.main + 1;
+        }
+        if self.has_table && self.oldest != before {
+            out.delete_small_rows(Table::Tree, forgotten.iter());
+            out.put_small(Table::Tree, &OLDEST_ROW, &self.oldest.to_le_bytes());
+        }
+    }
+}
+
+fn version_at(versions: &VecDeque<(Revision, Record)>, main: i64) -> Option<(i64, &Record)> {
+    let (revision, record) = &versions[versions.partition_point(|(revision, _)| revision.main <= main).checked_sub(1)?];
+    record.exists().then_some((revision.main, record))
+}
+
+fn deadline(record: &Record) -> Option<(u64, Bytes)> {
+    record.name.strip_prefix(EXPIRY).filter(|path| record.exists() && path::is_valid(path))?;
+    Some((Expiry::decode(&record.value[..]).ok()?.at_millis, record.name.clone()))
+}

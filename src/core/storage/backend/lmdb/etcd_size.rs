@@ -1,0 +1,104 @@
+//! The size that the records of this file would have in etcd, for the space quota.
+//!
+//! etcd keeps its index in memory, and we keep it in the file. Data that fitted into etcd's quota
+//! must fit into the same quota here. So each commit updates the sum of [`record_bytes`].
+//!
+//! The sum has its own tree. It is no table, so snapshots do not carry it: each file counts the
+//! records that it gets.
+
+use heed::{RoTxn, RwTxn};
+
+use super::{
+    super::{Result, Table, unpacked_len},
+    environment::{OpenFile, fault},
+    rows::{CHECKSUM_BYTES, checked, checksum},
+};
+
+const KEY: &[u8] = b"records";
+/// The header of an element in a leaf of bbolt. Source: bbolt 1.4, `internal/common/page.go`.
+const ELEMENT_BYTES: u64 = 16;
+/// Two elements below this size fit into the part of a page that etcd fills.
+const SMALL_ELEMENT_BYTES: u64 = 1800;
+
+/// Returns the least space that a record takes in etcd's file. `stored` may be compressed.
+///
+/// etcd fills its pages to nine tenths. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
+pub(super) fn record_bytes(key: &[u8], stored: &[u8]) -> u64 {
+    let bytes = ELEMENT_BYTES + (key.len() + unpacked_len(stored)) as u64;
+    if bytes < SMALL_ELEMENT_BYTES { bytes * 10 / 9 } else { bytes }
+}
+
+/// Like [`record_bytes`], for a row with its checksum.
+pub(super) fn row_bytes(key: &[u8], row: &[u8]) -> u64 {
+    record_bytes(key, &row[..row.len().saturating_sub(CHECKSUM_BYTES)])
+}
+
+impl OpenFile {
+    /// Returns the sum. `None` in a file of an earlier build, and if its row is damaged.
+    pub(super) fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
+        let row = self.etcd_size.map(|tree| tree.get(txn, KEY)).transpose().map_err(fault(&self.place, "read"))?.flatten();
+        Ok(row.and_then(|row| checked(Table::Meta, KEY, row).ok()?.try_into().ok()).map(u64::from_le_bytes))
+    }
+
+    /// Returns the sum. If it is missing, this reads all records.
+    pub(super) fn counted_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
+        if let Some(bytes) = self.etcd_size(txn)? {
+            return Ok(bytes);
+        }
+        let mut bytes = 0;
+        for tree in self.trees_of(txn, Table::Record)?.into_iter().flatten() {
+            for row in tree.iter(txn).map_err(fault(&self.place, "read"))? {
+                let (key, row) = row.map_err(fault(&self.place, "read"))?;
+                bytes += record_bytes(key, checked(Table::Record, key, row)?);
+            }
+        }
+        Ok(bytes)
+    }
+
+    pub(super) fn set_etcd_size(&self, txn: &mut RwTxn<'_>, bytes: u64) -> Result<()> {
+        let (tree, value) = (self.etcd_size.expect("a writable file has every tree"), bytes.to_le_bytes());
+        tree.put(txn, KEY, &[&value[..], &checksum(Table::Meta, KEY, &value)].concat()).map_err(fault(&self.place, "write"))
+    }
+
+    /// Returns the size of the records in etcd, plus the pages of the tables that etcd has too.
+    pub(super) fn size_in_etcd(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
+        let Some(mut bytes) = self.etcd_size(txn)? else { return Ok(None) };
+        let is_counted =
+            |table: &Table| !matches!(table, Table::Record | Table::Index | Table::Long | Table::Attach | Table::Dictionary);
+        for tree in Table::ALL.into_iter().filter(is_counted).filter_map(|table| self.trees[table as usize]) {
+            let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
+            bytes += ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64;
+        }
+        Ok(Some(bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::Lmdb, *};
+    use crate::backend::{Batch, Durable};
+
+    #[test]
+    fn sum_follows_all_changes_of_records_and_is_counted_again_if_missing() {
+        let dir = tempfile::tempdir().unwrap();
+        let lmdb = Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
+        let sum = || lmdb.environment.file.etcd_size(&lmdb.environment.env.read_txn().unwrap()).unwrap();
+        let keys = || (0..3000_u16).map(u16::to_be_bytes);
+        lmdb.commit(&mut |batch| keys().try_for_each(|key| batch.append(Table::Record, &key, &[10; 72]))).unwrap();
+        assert_eq!(sum(), Some(3000 * 100));
+        let mut change = |batch: &mut dyn Batch| {
+            keys().step_by(2).chain([[0xff; 2]]).try_for_each(|key| batch.delete(Table::Record, &key))?;
+            batch.put(Table::Index, b"not counted", b"")?;
+            batch.put(Table::Record, &[0, 1], &[10; 4082])
+        };
+        lmdb.commit(&mut change).unwrap();
+        while lmdb.pack(10_000).unwrap() {}
+        assert_eq!(sum(), Some(1499 * 100 + 4100));
+
+        let file = &lmdb.environment.file;
+        lmdb.environment.write(|txn| file.etcd_size.unwrap().clear(txn).map_err(fault("", "clear"))).unwrap();
+        assert_eq!(lmdb.sizes().unwrap().charged, lmdb.sizes().unwrap().in_use);
+        lmdb.commit(&mut |_| Ok(())).unwrap();
+        assert_eq!(sum(), Some(1499 * 100 + 4100));
+    }
+}
