@@ -4,9 +4,13 @@ use std::collections::BTreeSet;
 
 use super::{
     finding::{Finding, Verdict},
+    links,
     measure::Facts,
 };
-use crate::cmd::support::cluster::{overview, view::View};
+use crate::cmd::support::cluster::{
+    overview,
+    view::{MemberView, View},
+};
 
 /// A member that is this many entries behind causes a warning. etcd refuses writes at 5,000.
 const LAG_WARNING: u64 = 1000;
@@ -16,23 +20,14 @@ const LAG_CRITICAL: u64 = 5000;
 const SKEW_WARNING: f64 = 1.0;
 
 pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
-    let mut findings = vec![quorum(view).of("quorum", None)];
-    for member in &view.members {
-        if let Some(problem) = view.problem(member) {
-            let remedy = if member.status().is_some() {
-                "The member runs. Check that it can reach a quorum at their peer URLs."
-            } else {
-                "Start the member or read its log. If its data is lost, run `quorate member replace`. If it runs, check \
-                 that its client URL can be reached from here."
-            };
-            let name = if member.is_started() { member.name.clone() } else { member.title() };
-            findings.push(Verdict::ok(problem).warning_if(true, remedy).of("member", Some(&name)));
-        }
-    }
+    let (links, cuts) = links(members);
+    let mut findings = vec![quorum(view, &cuts).of("quorum", None)];
+    findings.extend(view.members.iter().filter_map(|member| unhealthy_member(view, member)));
     if !members.is_empty() {
         let checks = [
+            ("links", links),
             ("versions", versions(members)),
-            ("lag", lag(view)),
+            ("lag", lag(view, members)),
             ("hashes", hashes(view, members)),
             ("alarms", alarms(view)),
             ("clocks", clocks(members)),
@@ -42,20 +37,81 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     findings
 }
 
-fn quorum(view: &View) -> Verdict {
+/// Rates the quorum. `cuts` are the pairs of voters without a working link.
+fn quorum(view: &View, cuts: &[[u64; 2]]) -> Verdict {
     let tally = view.tally();
     if !tally.has_quorum() && overview::has_quorum(view) {
         return Verdict::ok(format!("{tally}; a quorum works, but not all of it can be reached from here"))
             .warning_if(true, "Name an address of each member in --endpoints.");
     }
-    let spare = tally.healthy.saturating_sub(tally.quorum());
-    let outlook = if tally.has_quorum() { format!("{spare} more may fail") } else { "the quorum is lost".to_owned() };
+    let healthy: Vec<_> = view.voters().filter(|voter| view.is_healthy(voter)).collect();
+    let is_needed = |lost: &MemberView| {
+        let others: Vec<_> = healthy.iter().map(|voter| voter.id).filter(|id| *id != lost.id).collect();
+        !has_connected_group(&others, tally.quorum(), cuts)
+    };
+    let mut needed: Vec<_> = healthy.iter().filter(|voter| is_needed(voter)).map(|voter| voter.name.as_str()).collect();
+    needed.sort_unstable();
+    let outlook = if !tally.has_quorum() {
+        "the quorum is lost".to_owned()
+    } else if !needed.is_empty() {
+        format!("the loss of {} can stop the cluster", needed.join(" or "))
+    } else {
+        format!("{} more may fail", if cuts.is_empty() { tally.healthy - tally.quorum() } else { 1 })
+    };
     Verdict::ok(format!("{tally}; {outlook}"))
         .critical_if(!tally.has_quorum(), "Bring the missing members back. If they are lost for good, run `quorate recover`.")
         .warning_if(tally.healthy < tally.voters, "Repair the unhealthy members before you restart any other.")
         .warning_if(tally.voters == 2, "Add a third member: with two, the failure of either stops the cluster.")
+        .warning_if(!needed.is_empty() && tally.voters > 1, "Repair the links before you restart any member.")
         .note_if(tally.voters == 1, "Use three members if the cluster must survive the loss of a machine.")
         .note_if(tally.voters.is_multiple_of(2), "Use an odd number of voters: one voter less survives as many failures.")
+}
+
+/// Returns whether `size` of the `voters` all have links to each other. Such a group can always elect
+/// a leader if it is a quorum. With fewer links, it depends on which member has the longest log.
+fn has_connected_group(voters: &[u64], size: usize, cuts: &[[u64; 2]]) -> bool {
+    let Some((first, rest)) = voters.split_first().filter(|_| (1..=voters.len()).contains(&size)) else { return size == 0 };
+    let linked: Vec<_> =
+        rest.iter().copied().filter(|id| !cuts.iter().any(|cut| cut.contains(first) && cut.contains(id))).collect();
+    has_connected_group(&linked, size - 1, cuts) || has_connected_group(rest, size, cuts)
+}
+
+fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
+    let problem = view.problem(member)?;
+    let verdict = if member.is_learner && !member.is_started() {
+        Verdict::ok("this learner has not joined yet").note_if(true, "Start it, and wait until it has caught up.")
+    } else if member.is_learner && problem.ends_with("rpc not supported for learner") {
+        Verdict::unknown("a learner accepts no login", "Run again after its promotion.")
+    } else if member.status().is_some() {
+        Verdict::ok(problem)
+            .warning_if(true, "The member runs. Check its disk, and that it can reach a quorum at their peer URLs.")
+    } else {
+        let remedy = "Start the member or read its log. If its data is lost, run `quorate member replace`. If it runs, check \
+                      that its client URL can be reached from here.";
+        Verdict::ok(problem).warning_if(true, remedy)
+    };
+    Some(verdict.of("member", Some(&if member.is_started() { member.name.clone() } else { member.title() })))
+}
+
+/// Rates the links between the voters that answer. It also returns the pairs whose link is down.
+fn links(members: &[Facts]) -> (Verdict, Vec<[u64; 2]>) {
+    let pairs = members.iter().enumerate().flat_map(|(at, a)| members[at + 1..].iter().map(move |b| (a, b)));
+    let pairs = pairs.filter(|(a, b)| a.other_voters.contains(&b.id));
+    let in_state = |state| pairs.clone().filter(move |(a, b)| links::works(a, b) == state);
+    let names = |state| in_state(state).map(|(a, b)| format!("{} and {}", a.name, b.name)).collect::<Vec<_>>().join(", ");
+    let cuts: Vec<_> = in_state(Some(false)).map(|(a, b)| [a.id, b.id]).collect();
+    let verdict = if !cuts.is_empty() {
+        Verdict::ok(format!("no working link between {}", names(Some(false))))
+            .warning_if(true, "Check their peer URLs, firewall, DNS and peer certificates. Their logs name the cause.")
+    } else if in_state(None).next().is_some() {
+        Verdict::unknown(
+            &format!("no metrics of the link between {}", names(None)),
+            "Make /metrics available on the client port.",
+        )
+    } else {
+        Verdict::ok(format!("{0} of {0} between the voters that answer are up", pairs.count()))
+    };
+    (verdict, cuts)
 }
 
 fn versions(members: &[Facts]) -> Verdict {
@@ -67,14 +123,22 @@ fn versions(members: &[Facts]) -> Verdict {
     Verdict::ok(each.join(", ")).warning_if(true, "Finish the upgrade, one member at a time.")
 }
 
-fn lag(view: &View) -> Verdict {
+/// Counts the entries that were committed before the measurements, and are not applied after them.
+/// Under load, the members' first answers differ by thousands of entries that are only in flight.
+fn lag(view: &View, members: &[Facts]) -> Verdict {
     let remedy = "If the lag stays in `quorate status --watch`, check that member's disk, CPU and network.";
-    match view.members.iter().filter_map(|member| Some((view.lag(member)?, &member.name))).max() {
+    let lags = members.iter().filter_map(|member| {
+        let lag = view.committed()?.saturating_sub(member.status.applied);
+        // A learner is expected to be behind while it catches up, and no write waits for it.
+        Some((lag >= LAG_WARNING && !view.get(member.id)?.is_learner, lag, &member.name))
+    });
+    match lags.max() {
         None => Verdict::unknown("no member reports its position", "Restore the quorum first."),
-        Some((0, _)) => Verdict::ok("no reachable member is behind"),
-        Some((lag, name)) => Verdict::ok(format!("{name} is furthest behind, by {lag} entries"))
-            .warning_if(lag >= LAG_WARNING, remedy)
-            .critical_if(lag >= LAG_CRITICAL, remedy),
+        Some((_, 0, _)) => Verdict::ok("no reachable member is behind"),
+        Some((is_late_voter, lag, name)) => Verdict::ok(format!("{name} is behind by {lag} entries"))
+            .note_if(lag >= LAG_WARNING, remedy)
+            .warning_if(is_late_voter, remedy)
+            .critical_if(is_late_voter && lag >= LAG_CRITICAL, remedy),
     }
 }
 

@@ -5,13 +5,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, LeaseRevokeRequest, StatusRequest};
 use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
+use tonic::{Code, Status};
 
-use super::metrics::{Metrics, label};
+use super::{
+    links,
+    metrics::{Metrics, label},
+};
 use crate::cmd::support::{
     args::global::Global,
     client::{Client, Retry, fetch_page},
-    cluster::view::MemberStatus,
+    cluster::view::{MemberStatus, MemberView, View},
 };
 use quorate_core::{clock, security::tls::connect::Connector};
 
@@ -19,13 +22,24 @@ use quorate_core::{clock, security::tls::connect::Connector};
 /// and the moment at which it changes gives the member's time to about one interval.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const SAMPLING_TIME: Duration = Duration::from_millis(1100);
+/// Time until Quorate measures the next round trip to a peer, in addition to the command's timeout.
+/// After it, the link counts as down.
+const ROUND_TRIP_TIME: Duration = Duration::from_secs(5);
+/// Pause between two requests for the metrics during that time.
+const METRICS_INTERVAL: Duration = Duration::from_millis(500);
 /// Time for a hash, in addition to the command's timeout.
 const HASH_TIME: Duration = Duration::from_secs(60);
+/// The beginning of the errors that a server returns when a write takes too long.
+const TIMED_OUT: &str = "etcdserver: request timed out";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
+    pub id: u64,
     pub name: String,
+    /// The status before the measurements, but with the applied index after them.
     pub status: MemberStatus,
+    /// The voters whose links to this member matter for the quorum. Empty for a learner.
+    pub other_voters: Vec<u64>,
     /// The metrics before and after the measurements. Empty if they are not available.
     pub earlier_metrics: Metrics,
     pub metrics: Metrics,
@@ -34,6 +48,8 @@ pub(crate) struct Facts {
     /// Times of requests that the member answers alone, and of those that pass through the log.
     pub round_trips: Vec<f64>,
     pub commits: Vec<f64>,
+    /// Whether a request that passes through the log has timed out.
+    pub is_stalled: bool,
     /// Lower and upper bound of the time by which the member's clock is ahead of ours.
     pub clock_offset: Option<(f64, f64)>,
     /// TLS files with the time until they expire.
@@ -44,19 +60,26 @@ pub(crate) struct Facts {
     pub failures: Vec<String>,
 }
 
-pub(crate) async fn member(client: &Client, global: &Global, name: &str, status: &MemberStatus, may_write: bool) -> Facts {
-    let mut facts = Facts { name: name.to_owned(), status: status.clone(), ..Facts::default() };
+pub(crate) async fn member(client: &Client, global: &Global, view: &View, member: &MemberView, status: &MemberStatus) -> Facts {
+    let may_write = view.is_healthy(member) && !member.is_learner;
+    let other_voters = view.voters().map(|voter| voter.id).filter(|id| *id != member.id && !member.is_learner).collect();
+    let mut facts = Facts { id: member.id, name: member.name.clone(), status: status.clone(), other_voters, ..Facts::default() };
     let Some(connector) = facts.keep("connection", client.connector(&status.endpoint).map_err(anyhow::Error::msg)) else {
         return facts;
     };
     let within = global.command_timeout;
     let page = async |path| fetch_page(&connector, path, within).await.map(http::Response::into_body);
     facts.earlier_metrics = Metrics(facts.keep("metrics", page("/metrics").await).unwrap_or_default());
+    let end = Instant::now() + ROUND_TRIP_TIME + within;
     let (latencies, offset) = tokio::join!(Box::pin(latencies(client, may_write, &mut facts)), clock_offset(&connector, within));
     facts.keep("latency", latencies);
     facts.clock_offset = facts.keep("clock", offset);
-    if !facts.earlier_metrics.0.is_empty() {
+    while !facts.earlier_metrics.0.is_empty() {
         facts.metrics = Metrics(facts.keep("metrics", page("/metrics").await).unwrap_or_default());
+        if !links::awaits_round_trip(&facts) || Instant::now() >= end {
+            break;
+        }
+        sleep(METRICS_INTERVAL).await;
     }
     facts.command_line = facts.keep("flags", page("/debug/vars").await.and_then(|page| command_line(&page))).unwrap_or_default();
     let certificates = certificates(&connector, &facts.metrics, within).await;
@@ -79,6 +102,10 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
 }
 
 impl Facts {
+    pub(crate) fn is_quorate(&self) -> bool {
+        self.metrics.value("quorate_election_timeout_seconds").is_some()
+    }
+
     /// Returns the result of a measurement, or records its failure.
     fn keep<T>(&mut self, what: &str, result: anyhow::Result<T>) -> Option<T> {
         result.map_err(|error| self.failures.push(format!("{what}: {error:#}"))).ok()
@@ -91,12 +118,18 @@ async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyho
     let end = Instant::now() + SAMPLING_TIME;
     loop {
         let sent = Instant::now();
-        tokio::time::timeout_at(client.deadline(), maintenance.status(StatusRequest {})).await??;
+        let status = tokio::time::timeout_at(client.deadline(), maintenance.status(StatusRequest {})).await??;
+        facts.status.applied = status.get_ref().raft_applied_index;
         facts.round_trips.push(sent.elapsed().as_secs_f64());
         if may_write {
             // No lease has the id 0. The request is written to the log, and then changes nothing.
             let sent = Instant::now();
-            match tokio::time::timeout_at(client.deadline(), leases.lease_revoke(LeaseRevokeRequest { id: 0 })).await? {
+            let reply = tokio::time::timeout_at(client.deadline(), leases.lease_revoke(LeaseRevokeRequest { id: 0 })).await;
+            match reply.unwrap_or_else(|_| Err(Status::unavailable(TIMED_OUT))) {
+                Err(status) if status.message().starts_with(TIMED_OUT) => {
+                    facts.is_stalled = true;
+                    return Ok(());
+                }
                 Err(status) if status.code() != Code::NotFound => anyhow::bail!("{}", status.message()),
                 _ => facts.commits.push(sent.elapsed().as_secs_f64()),
             }

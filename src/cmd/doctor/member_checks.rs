@@ -2,13 +2,13 @@
 
 use super::{
     finding::{Finding, Verdict, millis},
+    links,
     measure::Facts,
-    metrics::{Metrics, label},
+    metrics::Metrics,
 };
 use crate::cmd::support::gotext::human_bytes;
 
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
-const PEER_ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";
 const DAY: f64 = 86_400.0;
 
 /// A check of one member. It returns `None` if a measurement is missing.
@@ -67,20 +67,28 @@ fn disk(member: &Facts) -> Option<Verdict> {
     let stalls = count - member.metrics.value(&format!("{SYNC}_bucket{{le=\"0.128\"}}")).unwrap_or(count);
     let remedy = "Put the data directory or --wal-dir on an SSD that no other busy program uses.";
     let verdict = Verdict::ok(format!("sync {} {when}; {stalls} of {count} took over 128 ms", millis(sync)))
-        .warning_if(sync > 0.025 || (stalls >= 5.0 && stalls > count / 100.0), remedy)
+        // The count covers all the time since the start, so its cause may be long gone.
+        .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
+        .warning_if(sync > 0.025, remedy)
         .critical_if(sync > 0.5, remedy);
     Some(verdict)
 }
 
 fn network(member: &Facts) -> Option<Verdict> {
-    let mut parts = vec![format!("from here {}", millis(median(&member.round_trips)?))];
-    let (peer, commit) = (peer_round_trip(&member.metrics), median(&member.commits));
+    let from_here = median(&member.round_trips)?;
+    let mut parts = vec![format!("from here {}", millis(from_here))];
+    let (peer, commit) = (links::slowest(member), median(&member.commits));
     parts.extend(peer.map(|(_, time)| format!("peers {}", millis(time))));
     parts.extend(commit.map(|time| format!("commit {}", millis(time))));
     let (slowest, time) = peer.unwrap_or_default();
+    // A write through a follower needs a round trip to the leader, and one from there to a quorum.
+    let travel = from_here + 2.0 * time;
     let verdict = Verdict::ok(parts.join(", "))
-        .warning_if(time > 0.05, &format!("Check the link to member {slowest}, or move the members closer together."))
-        .warning_if(commit.is_some_and(|time| time > 0.5), "Writes are slow. Check the leader's load, disk and network.");
+        .note_if(time > 0.05, &format!("Writes are faster if member {slowest:x} is closer, or has a better link."))
+        .warning_if(
+            commit.is_some_and(|time| time > travel + 0.5),
+            "Writes are slow. Check the leader's load, disk and network.",
+        );
     Some(verdict)
 }
 
@@ -91,15 +99,21 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     // etcd does not show settings from a file or from the environment.
     let assumed = if heartbeat.is_some() && election.is_some() { "" } else { " (defaults assumed)" };
     let (heartbeat, election) = (heartbeat.unwrap_or(0.1), election.unwrap_or(1.0));
-    let latency = peer_round_trip(&member.metrics).unwrap_or_default().1.max(sync_time(member)?.0);
+    let sync = sync_time(member)?.0;
+    let latency = links::slowest(member).unwrap_or_default().1.max(sync);
+    // etcd's round trips are old, and up to twice as long as the real ones.
+    let certain = if member.is_quorate() { latency } else { sync };
+    // The advice is a heartbeat of one latency and an election timeout of ten.
+    let tolerated = heartbeat.min(election / 10.0);
     let advised = (latency * 15.0).ceil() * 100.0;
     let remedy = format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
     let evidence =
         format!("heartbeat {}, election {}{assumed}; latency {}", millis(heartbeat), millis(election), millis(latency));
     Some(
         Verdict::ok(evidence)
-            .warning_if(heartbeat < latency || election < 10.0 * latency, &remedy)
-            .critical_if(election < 2.0 * latency, &remedy),
+            .note_if(latency > tolerated, &remedy)
+            .warning_if(certain > 2.0 * tolerated || latency > election, &remedy)
+            .critical_if(election < 2.0 * certain, &remedy),
     )
 }
 
@@ -118,21 +132,18 @@ fn files(member: &Facts) -> Option<Verdict> {
     let (open, limit) = (member.metrics.value("process_open_fds")?, member.metrics.value("process_max_fds")?);
     let remedy = "Raise the limit of open files, with systemd by LimitNOFILE=65536.";
     let verdict = Verdict::ok(format!("{open} of {limit} open"));
-    Some(verdict.warning_if(open >= 0.8 * limit || limit <= 1024.0, remedy).critical_if(open >= 0.95 * limit, remedy))
+    Some(
+        verdict
+            .note_if(limit <= 1024.0, remedy)
+            .warning_if(open >= 0.8 * limit, remedy)
+            .critical_if(open >= 0.95 * limit, remedy),
+    )
 }
 
 /// Returns the mean time of a sync during the measurement, or since the start if there was none.
 fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
     let recent = member.metrics.mean_since(&member.earlier_metrics, SYNC, "").map(|time| (time, "now"));
     recent.or_else(|| Some((member.metrics.mean_since(&Metrics::default(), SYNC, "")?, "since the start")))
-}
-
-/// Returns the peer with the longest mean round trip, and that time.
-fn peer_round_trip(metrics: &Metrics) -> Option<(&str, f64)> {
-    let means = metrics.series("etcd_network_peer_round_trip_time_seconds_count").filter_map(|(labels, _)| {
-        Some((label(labels, "To")?, metrics.mean_since(&Metrics::default(), PEER_ROUND_TRIP, labels)?))
-    });
-    means.max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
 /// Returns the last value of `--name=value` or `--name value`.

@@ -5,10 +5,12 @@
 //!               └ metrics                        member_checks ──┘
 //! ```
 //!
-//! Only [`measure`] uses the network. A check whose facts are missing reports that, never success.
+//! Only [`measure`] uses the network. [`links`] reads the state of the transport from the metrics.
+//! A check whose facts are missing reports that, never success.
 
 mod cluster_checks;
 mod finding;
+mod links;
 mod measure;
 mod member_checks;
 mod metrics;
@@ -20,7 +22,11 @@ use futures_util::future::join_all;
 
 use super::support::{
     client::Client,
-    cluster::{overview, status::StatusCollector, view::View},
+    cluster::{
+        overview,
+        status::StatusCollector,
+        view::{Answer, View},
+    },
     context::Context,
     error::{CliError, Kind},
 };
@@ -29,7 +35,7 @@ use measure::Facts;
 
 /// Examine the cluster, and report each problem with its evidence and remedy
 ///
-/// Checks quorum, versions, lag, hashes, alarms, space, disk and network latency, clocks, certificates, file limits and timeouts.
+/// Checks quorum, links, versions, lag, hashes, alarms, space, disk and network latency, clocks, certificates, file limits and timeouts.
 /// No data is changed. The exit code is 0 without problems, 1 for warnings and 2 for critical findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate doctor [options]")]
@@ -44,10 +50,13 @@ impl Args {
         let output = context.output()?;
         output.check_rows()?;
         let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-        let findings = match overview::view(&mut StatusCollector::new(&context)?).await {
-            Ok(view) => diagnose(&view, &self.measure(&context, &view).await?),
+        let findings = match settled_view(&mut StatusCollector::new(&context)?).await {
+            Ok(view) => {
+                let members = self.measure(&context, &view).await?;
+                diagnose(view, &members)
+            }
             Err(error) => {
-                let remedy = "Check that the members run, and check --endpoints, --user and the TLS flags.";
+                let remedy = "Check that --endpoints names voters that run, and check --user and the TLS flags.";
                 vec![Verdict::ok(error.to_string()).critical_if(true, remedy).of("access", None)]
             }
         };
@@ -67,10 +76,8 @@ impl Args {
             }
         }
         reachable.sort_by_key(|(_, member, _)| &member.name);
-        let measuring = reachable.iter().map(|(client, member, status)| {
-            let may_write = view.is_healthy(member) && !member.is_learner;
-            measure::member(client, &context.global, &member.name, status, may_write)
-        });
+        let measuring =
+            reachable.iter().map(|(client, member, status)| measure::member(client, &context.global, view, member, status));
         let mut members = join_all(measuring).await;
         // Hashing comes last, because it would disturb the measurements. Learners refuse it.
         if !self.skip_hash {
@@ -81,8 +88,24 @@ impl Args {
     }
 }
 
-fn diagnose(view: &View, members: &[Facts]) -> Vec<Finding> {
-    let mut findings = cluster_checks::run(view, members);
+/// Asks a second time if a member runs but is not healthy. During a change of the leader, all
+/// members can look like that for a moment.
+async fn settled_view(collector: &mut StatusCollector) -> Result<View, CliError> {
+    let view = overview::view(collector).await?;
+    let is_settled = view.members.iter().all(|member| member.status().is_none() || view.is_healthy(member));
+    if is_settled { Ok(view) } else { overview::view(collector).await }
+}
+
+fn diagnose(mut view: View, members: &[Facts]) -> Vec<Finding> {
+    // A member whose disk hangs still serves reads, until the next write reaches it.
+    for member in &mut view.members {
+        if let Answer::Status(status) = &mut member.answer
+            && members.iter().any(|facts| facts.id == member.id && facts.is_stalled)
+        {
+            status.read_error = Some("does not complete writes".to_owned());
+        }
+    }
+    let mut findings = cluster_checks::run(&view, members);
     findings.extend(member_checks::run(members));
     findings
 }

@@ -13,14 +13,32 @@ async fn healthy_cluster_is_measured_and_a_lost_member_is_reported() {
     let findings = examine(&cluster, &[]).await;
     assert_has(
         &findings,
-        &["ok quorum", "3 voters agree at revision 1", "ok clocks", "ms now", "commit", "election 2000 ms;", " free"],
+        &[
+            "ok quorum",
+            "ok links 3 of 3",
+            "3 voters agree at revision 1",
+            "ok clocks",
+            "ms now",
+            "commit",
+            "election 2000 ms;",
+            " free",
+        ],
     );
     assert!(!findings.contains("not checked"), "{findings}");
     cluster.members[follower].kill();
     assert_has(
         &examine(&cluster, &[]).await,
-        &["warning quorum", "0 more may fail", "warning member", "2 voters agree at revision 1"],
+        &["warning quorum", "can stop the cluster", "warning member", "2 voters agree at revision 1"],
     );
+}
+
+#[tokio::test]
+async fn election_is_not_taken_for_a_lost_quorum() {
+    let mut cluster = Cluster::start(3, &["--election-timeout=2000"]).await;
+    let leader = cluster.leader().await;
+    cluster.members[leader].kill();
+    let findings = examine(&cluster, &["--command-timeout=60s"]).await;
+    assert_has(&findings, &["warning quorum voters 3, quorum 2, healthy 2"]);
 }
 
 #[tokio::test]

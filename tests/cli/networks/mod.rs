@@ -1,4 +1,4 @@
-//! Members that are far apart, and members that lost their data ([`data`]).
+//! Members that are far apart or partly connected, and members that lost their data ([`data`]).
 //!
 //! The second suite has the tests in network namespaces.
 
@@ -10,6 +10,7 @@ use quorate_proto::etcdserverpb::RangeRequest;
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand,
+    doctor::{assert_has, examine},
     faults::network::{From, Network, Rule},
     wait_until_writable,
 };
@@ -66,4 +67,16 @@ async fn distant_followers_answer_linearizable_reads() {
         let answer = Clients::to(&endpoint).await.kv.range(request).await.unwrap().into_inner();
         assert_eq!(answer.kvs[0].value, "by it", "{}", member.name);
     }
+}
+
+/// The followers still serve, but they could not elect one another.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn doctor_finds_a_link_that_is_silent_in_both_directions() {
+    let (network, cluster) = distant_members(Duration::ZERO, false).await;
+    cluster.move_leader(0).await;
+    network.set(From::Member(1), 2, Rule { refuses: true, ..Rule::default() });
+    network.reset(From::Member(1), 2);
+    assert_has(&examine(&cluster, &[]).await, &["ok quorum", "ok links 3 of 3"]);
+    network.set(From::Member(2), 1, Rule { holds: true, ..Rule::default() });
+    assert_has(&examine(&cluster, &[]).await, &["warning quorum", "warning links no working link between m2 and m3\n"]);
 }
