@@ -62,7 +62,7 @@ const PURE: &[&str] = &[
     "src/core/watch/",
     "tests/sim/verify/",
 ];
-const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb", "src/core/storage/backend/pages.rs"];
+const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb", "src/core/storage/backend/pages"];
 const IMPURE_PATHS: &[&str] = &[
     "crossbeam_channel",
     "hyper",

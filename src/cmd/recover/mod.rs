@@ -2,14 +2,16 @@
 //!
 //! - [`plan`] reads the surviving data directories and recommends what to do.
 //! - [`apply`] writes a new data directory.
+//! - [`salvage`] writes a backup from a damaged data directory.
 //! - [`text`] and [`json`] print the results.
 //!
-//! Both commands work on data directories that no running server uses.
+//! All commands work on data directories that no running server uses.
 
 mod apply;
 mod json;
 mod plan;
 mod report;
+mod salvage;
 mod text;
 
 use std::process::ExitCode;
@@ -51,6 +53,7 @@ pub(crate) struct Cli {
 enum Verb {
     Plan(plan::Args),
     Apply(apply::Args),
+    Salvage(salvage::Args),
 }
 
 impl Cli {
@@ -58,6 +61,7 @@ impl Cli {
         match self.verb {
             Verb::Plan(args) => args.run(),
             Verb::Apply(args) => args.run(),
+            Verb::Salvage(args) => args.run(),
         }
     }
 }

@@ -145,7 +145,8 @@ pub enum LogFault {
 }
 
 /// What an operator can do about an unusable log.
-const REMEDY: &str = "restore this member's data directory from a backup, or remove the member and add it again";
+const REMEDY: &str = "restore this member's data directory from a backup, or remove the member and add it again, \
+                      or save its data with `quorate recover salvage`";
 
 /// Stores the Raft log. Reads and writes may come from different threads; writes come from one
 /// thread at a time.

@@ -39,6 +39,9 @@ use super::{
 /// has a table for the v2 API and counts the size of its records.
 const LAYOUT: u32 = 4;
 
+/// What an operator can do about a lost or damaged file.
+const FILE_REMEDY: &str = "restore it, or this member from another one, or save its data with `quorate recover salvage`";
+
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
@@ -46,7 +49,7 @@ pub enum DataDirError {
     Io { path: String, source: io::Error },
     #[error("data directory {path} is used by another process; stop it, or choose another --data-dir")]
     Locked { path: String },
-    #[error("{path} is not an identity that this program wrote ({reason}); restore it, or this member from another one")]
+    #[error("{path} is not an identity that this program wrote ({reason}); {FILE_REMEDY}")]
     Identity { path: String, reason: String },
     #[error("data directory {path} has layout {found}, this program reads up to {known}; use a newer quorate")]
     Newer { path: String, found: u32, known: u32 },
@@ -54,12 +57,13 @@ pub enum DataDirError {
     OtherMember { path: String, stored: u64, stored_name: String, given: u64 },
     #[error("data directory {path} holds the files of an etcd member; quorate cannot run on them, choose another --data-dir")]
     Etcd { path: String },
-    #[error("{path} is missing or empty, though this directory was used; restore it, or this member from another one")]
+    #[error("{path} is missing or empty, though this directory was used; {FILE_REMEDY}")]
     StateLost { path: String },
     /// The log is empty although the state has applied entries, so the log was moved or lost.
     #[error(
         "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. \
-         Set --wal-dir to its directory, put it back, or restore this member from another one"
+         Set --wal-dir to its directory, put it back, restore this member from another one, or save its data with \
+         `quorate recover salvage`"
     )]
     LogLost { log: String, data_dir: String },
     #[error(
@@ -68,7 +72,8 @@ pub enum DataDirError {
     )]
     Unfinished { path: String },
     #[error(
-        "data directory {path} is marked as damaged; if no other copy is left, remove its file `damaged`. The damage: {reason}"
+        "data directory {path} is marked as damaged; if no other copy is left, save its data with `quorate recover salvage`. \
+         The damage: {reason}"
     )]
     MarkedDamaged { path: String, reason: String },
     #[error("{path} is not empty; choose an empty or new directory")]

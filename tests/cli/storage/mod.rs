@@ -5,4 +5,5 @@ mod downgrade;
 mod prefixes;
 mod quota;
 mod repair;
+mod salvage;
 mod space;

@@ -124,7 +124,10 @@ fn write_database(
     create_file(path, |file| write(file, bytes, fill)).map(|()| has_ttls.get())
 }
 
-fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>) -> Result<(), BackupError> {
+pub(super) fn create_file(
+    path: &Path,
+    fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>,
+) -> Result<(), BackupError> {
     let create = || {
         let mut file = BufWriter::new(File::create(path)?);
         fill(&mut file)?;
@@ -135,6 +138,6 @@ fn create_file(path: &Path, fill: impl FnOnce(&mut dyn Write) -> Result<(), Etcd
     create().map_err(at(path))
 }
 
-fn sync(folder: &Path) -> Result<(), BackupError> {
+pub(super) fn sync(folder: &Path) -> Result<(), BackupError> {
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(io_at(folder))
 }

@@ -9,6 +9,7 @@
 //! | [`etcd_member`] | reads a backup, or the directory of an etcd member that does not run |
 //! | [`mod@restore`] | creates a data directory of ours from either of them |
 //! | [`mod@export`] | creates a data directory of etcd from a backup or a directory of ours |
+//! | [`mod@salvage`] | creates a backup from a damaged directory of ours |
 //! | [`storage_version`] | prepares a data directory of etcd for another version of etcd |
 
 mod contents;
@@ -17,6 +18,7 @@ mod etcd_member;
 mod export;
 mod file;
 mod restore;
+mod salvage;
 mod save;
 mod storage_version;
 #[cfg(test)]
@@ -29,5 +31,6 @@ pub use export::{Export, export};
 pub use file::{hash_kv, status};
 pub use quorate_state::etcd::{FileHash, FileStatus};
 pub use restore::{Restore, restore};
+pub use salvage::{Salvaged, salvage};
 pub use save::IncomingBackup;
 pub use storage_version::{VersionChange, set_storage_version};

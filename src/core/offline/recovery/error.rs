@@ -24,6 +24,8 @@ pub enum RecoveryError {
     Inside { path: String, from: String },
     #[error("{path} holds no state: nothing was ever applied or logged there")]
     Nothing { path: String },
+    #[error("{entries} entries were not applied, because they may depend on lost rows")]
+    Incomplete { entries: u64 },
     #[error("the directories belong to different clusters: {first} to {first_cluster:x}, {second} to {second_cluster:x}")]
     DifferentClusters { first: String, first_cluster: u64, second: String, second_cluster: u64 },
     #[error("{first} and {second} are the same directory")]

@@ -12,13 +12,11 @@
 //! The result depends only on the survivor and the options, not on time or random numbers. So each
 //! member of a new cluster can be created separately from a copy of the same survivor.
 
-use std::fs;
-
 use super::{
     contents::Facts,
     disk_space,
     error::RecoveryError,
-    survivor::{DataPaths, Survivor},
+    survivor::{DataPaths, Survivor, refuse_inside},
 };
 use crate::{
     config::InitialMember,
@@ -100,7 +98,7 @@ pub(super) fn rebuild_in_steps(
     if wanted.bump_revision > 0 && !wanted.mark_compacted {
         return Err(RecoveryError::BumpAlone);
     }
-    refuse_inside(wanted)?;
+    [&wanted.to.data_dir].into_iter().chain(&wanted.to.wal_dir).try_for_each(|to| refuse_inside(&wanted.from, to))?;
     let survivor = Survivor::open(&wanted.from)?;
     // Applies the log in memory first, so that errors appear before anything is written.
     let facts = Facts::of(&survivor)?;
@@ -197,20 +195,4 @@ fn is_complete(wanted: &Rebuild, cluster: &NewCluster, dry_run: bool) -> Result<
         Some(found) => Err(RecoveryError::Other { path: path(), cluster: found.cluster_id, member: found.member_id }),
         None => Err(DataDirError::NotEmpty { path: path() }.into()),
     }
-}
-
-/// Refuses a target inside the old directory, which must not change.
-fn refuse_inside(wanted: &Rebuild) -> Result<(), RecoveryError> {
-    let from = [Some(&wanted.from.data_dir), wanted.from.wal_dir.as_ref()];
-    for from in from.into_iter().flatten() {
-        // Missing paths are reported when they are opened.
-        let Ok(real_from) = fs::canonicalize(from) else { continue };
-        for to in [Some(&wanted.to.data_dir), wanted.to.wal_dir.as_ref()].into_iter().flatten() {
-            let real_to = disk_space::nearest_existing(to)?;
-            if real_to.starts_with(&real_from) {
-                return Err(RecoveryError::Inside { path: to.display().to_string(), from: from.display().to_string() });
-            }
-        }
-    }
-    Ok(())
 }

@@ -6,13 +6,14 @@
 //! happen only in memory here.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use tempfile::TempDir;
 
-use super::{error::RecoveryError, replay::Replay};
+use super::{disk_space, error::RecoveryError, replay::Replay};
 use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
@@ -57,7 +58,7 @@ impl Survivor {
     /// # Errors
     /// If it cannot be opened or is damaged.
     pub fn open(place: &DataPaths) -> Result<Self, RecoveryError> {
-        let dir = ReadOnlyDir::open(&place.data_dir, place.wal_dir.as_deref())?;
+        let dir = ReadOnlyDir::open(&place.data_dir)?;
         if let Some(reason) = notes::damage(&place.data_dir)? {
             return Err(DataDirError::MarkedDamaged { path: place.data_dir.display().to_string(), reason }.into());
         }
@@ -65,17 +66,9 @@ impl Survivor {
         let applied = read_applied(state.read()?.as_ref())?;
         let scratch = tempfile::Builder::new().prefix("quorate-recover-").tempdir();
         let scratch = scratch.map_err(RecoveryError::Scratch)?;
-        let log = Arc::new(EngineLog::open_read_only(dir.log(), scratch.path())?);
-        let on_disk = log.state()?;
-        if on_disk.is_empty() {
-            let (log, data_dir) = (dir.log().display().to_string(), place.data_dir.display().to_string());
-            return Err(match applied.index {
-                0 => RecoveryError::Nothing { path: data_dir },
-                _ => DataDirError::LogLost { log, data_dir }.into(),
-            });
-        }
-        let log_state = recover(&ReadOnlyLog(Arc::clone(&log)), &applied)?;
-        Ok(Self { state, log, log_state, hard_state: on_disk.hard_state, applied, dir, _scratch: scratch })
+        let (log, log_state) = open_log(place, scratch.path(), &applied)?;
+        let hard_state = log.state()?.hard_state;
+        Ok(Self { state, log, log_state, hard_state, applied, dir, _scratch: scratch })
     }
 
     /// Copies the state to a new file, and applies the whole log to the copy.
@@ -92,6 +85,37 @@ impl Survivor {
     pub fn identity(&self) -> &StoredIdentity {
         self.dir.identity()
     }
+}
+
+/// Opens the log through links in `scratch`. Returns it with its state after the repairs of a normal start.
+pub(crate) fn open_log(
+    place: &DataPaths,
+    scratch: &Path,
+    applied: &AppliedState,
+) -> Result<(Arc<EngineLog>, LogState), RecoveryError> {
+    let folder = place.wal_dir.clone().unwrap_or_else(|| place.data_dir.join("log"));
+    let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
+    if log.state()?.is_empty() {
+        let (log, data_dir) = (folder.display().to_string(), place.data_dir.display().to_string());
+        return Err(match applied.index {
+            0 => RecoveryError::Nothing { path: data_dir },
+            _ => DataDirError::LogLost { log, data_dir }.into(),
+        });
+    }
+    let state = recover(&ReadOnlyLog(Arc::clone(&log)), applied)?;
+    Ok((log, state))
+}
+
+/// Refuses a target inside the old directory, which must not change.
+pub(crate) fn refuse_inside(from: &DataPaths, to: &Path) -> Result<(), RecoveryError> {
+    for from in [&from.data_dir].into_iter().chain(&from.wal_dir) {
+        // Missing paths are reported when they are opened.
+        let Ok(real_from) = fs::canonicalize(from) else { continue };
+        if disk_space::nearest_existing(to)?.starts_with(&real_from) {
+            return Err(RecoveryError::Inside { path: to.display().to_string(), from: from.display().to_string() });
+        }
+    }
+    Ok(())
 }
 
 /// A log that ignores writes, so that the repairs of a normal start do not reach the disk.

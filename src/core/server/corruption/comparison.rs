@@ -17,14 +17,14 @@ use quorate_storage::backend::DAMAGE_REMEDY;
 const REVISIONS_AT_START: i64 = 1000;
 const AT_START_WITHIN: Duration = Duration::from_millis(500);
 
+/// The reason why a member stops whose hash is not that of a quorum.
+pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
+
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
 pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
     let (alarms, own) = (server.state.alarms.read(), server.identity.member_id);
-    let reason = if alarms.has(AlarmKind::RepairRequested, own) {
-        "an operator has requested a repair"
-    } else {
-        "found data inconsistency with peers"
-    };
+    let reason =
+        if alarms.has(AlarmKind::RepairRequested, own) { "an operator has requested a repair" } else { DIFFERS_FROM_PEERS };
     // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
     (alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone).then(|| format!("{reason}; {DAMAGE_REMEDY}"))
 }
@@ -67,7 +67,7 @@ impl Comparison {
         let scope = self.changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START);
         match self.server.clock.timeout(AT_START_WITHIN, self.compare(scope)).await {
             Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity.member_id) => {
-                return Some(format!("found data inconsistency with peers; {DAMAGE_REMEDY}"));
+                return Some(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
             Ok(Verdict::Decided { .. }) => tracing::info!("initial corruption checking passed; no corruption"),
             _ => tracing::info!("initial corruption check skipped: no quorum of members has answered alike"),

@@ -2,7 +2,8 @@
 
 /// Ends the text of each error that means damaged data. Faults pass between threads as text, and
 /// this marks those that a repair can cure.
-pub const DAMAGE_REMEDY: &str = "restore this member from a snapshot or another member";
+pub const DAMAGE_REMEDY: &str =
+    "restore this member from a snapshot or another member, or save its data with `quorate recover salvage`";
 
 /// A failure of the disk, or damaged data. The member stops.
 #[derive(Debug, thiserror::Error)]

@@ -17,7 +17,7 @@ mod read;
 mod read_ahead;
 mod records;
 mod removal;
-mod rows;
+pub(super) mod rows;
 #[cfg(test)]
 mod sound_tests;
 mod write;

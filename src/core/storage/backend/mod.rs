@@ -37,5 +37,6 @@ pub use error::{BackendError, DAMAGE_REMEDY, Result};
 pub use lmdb::{Lmdb, SizeEstimate};
 pub use long::{LongIndex, Pin};
 pub use overlay::{Generation, IndexKey, OverlayVersion};
+pub use pages::salvage::{RowLosses, salvage_rows};
 pub use state::{Backend, State};
 pub use table::{Table, Version};

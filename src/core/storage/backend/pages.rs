@@ -28,6 +28,8 @@
 //! All numbers are little-endian. Leaves are read in file order, which is fast on disks with
 //! read-ahead.
 
+pub(super) mod salvage;
+
 use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
@@ -166,19 +168,7 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, g
     let mut walk = Walk { file: &file, page_bytes, pages, used: vec![false; pages.min(held)], leaves: true };
     walk.take(0)?;
     walk.take(1)?;
-    let mut trees = Vec::new();
-    walk.tree(&head.trees, "tree of tables", &mut |row| {
-        if row.kind != SUB_TREE || row.value.len() != TREE_BYTES {
-            return damage("its tree of tables has a row that is not a table".into());
-        }
-        let name = String::from_utf8_lossy(row.key).into_owned();
-        // A table with a damaged name would be created again, empty.
-        if Table::from_name(&name).is_none() && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str()) {
-            return damage(format!("it has an unknown table, {name:?}"));
-        }
-        trees.push((name, Tree::read(row.value)));
-        Ok(())
-    })?;
+    let trees = walk.tables(&head.trees)?;
     walk.leaves = length <= leaves_bytes_max;
     for (name, tree) in trees.iter().filter(|_| length <= branches_bytes_max) {
         if tree.kind != 0 {
@@ -352,6 +342,24 @@ impl Walk<'_> {
         Ok(())
     }
 
+    /// Returns the name and the tree of each table.
+    fn tables(&mut self, tables: &Tree) -> Result<Vec<(String, Tree)>> {
+        let mut trees = Vec::new();
+        self.tree(tables, "tree of tables", &mut |row| {
+            if row.kind != SUB_TREE || row.value.len() != TREE_BYTES {
+                return damage("its tree of tables has a row that is not a table".into());
+            }
+            let name = String::from_utf8_lossy(row.key).into_owned();
+            // A table with a damaged name would be created again, empty.
+            if Table::from_name(&name).is_none() && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str()) {
+                return damage(format!("it has an unknown table, {name:?}"));
+            }
+            trees.push((name, Tree::read(row.value)));
+            Ok(())
+        })?;
+        Ok(trees)
+    }
+
     fn tree(&mut self, tree: &Tree, name: &str, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<()> {
         let in_tree = |error| match error {
             PageError::Damage(text) => PageError::Damage(format!("{name}: {text}")),
@@ -425,7 +433,7 @@ impl Walk<'_> {
     /// Checks the leaves and their large values, and returns the number of rows.
     fn leaf_level(&mut self, level: Level, numbers: bool, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<u64> {
         let (mut overflow, mut rows) = (Vec::new(), 0);
-        let page_bytes = self.page_bytes;
+        let (page_bytes, pages_in_file) = (self.page_bytes, self.used.len());
         self.each_page(&level, LEAF, |file, visit, page| {
             if page.rows == 0 {
                 return damage(format!("the leaf at page {} is empty", page.number));
@@ -452,6 +460,9 @@ impl Walk<'_> {
                 rows += 1;
                 if is_big {
                     let (first, pages) = (number(value), (PAGE_HEAD + length).div_ceil(page_bytes));
+                    if pages > pages_in_file {
+                        return damage(format!("a value of page {} is larger than the file", page.number));
+                    }
                     overflow.push((first, pages as u64));
                     if numbers {
                         let mut value = vec![0; length];

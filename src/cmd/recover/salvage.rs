@@ -1,0 +1,42 @@
+//! `recover salvage`: writes a backup of what can be read in a damaged data directory.
+
+use std::{path::PathBuf, process::ExitCode};
+
+use crate::cmd::support::{backup::failure, error::CliError, output};
+use quorate_core::offline::{backup::salvage, recovery::DataPaths};
+
+/// Save what can be read in a damaged data directory as a snapshot
+///
+/// Use it if a member refuses its directory, and neither another member nor a recent snapshot has
+/// the data. The directory is not changed. `snapshot restore` makes a new cluster from the file.
+/// All that is lost or uncertain is printed, one line each. The exit code is 0 if nothing is, 3 if
+/// something is, and 1 if no file was written.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Args {
+    /// File to write; its directory also needs space for a temporary copy of the state
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Data directory to read; its member must be stopped
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// Directory of its raft log, if that is not in the data directory
+    #[arg(long, value_name = "DIR")]
+    wal_dir: Option<PathBuf>,
+}
+
+/// Exit code if the file was written, and something is lost or uncertain.
+const INCOMPLETE: u8 = 3;
+
+impl Args {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
+        let saved = salvage(&DataPaths { data_dir: self.data_dir, wal_dir: self.wal_dir }, &self.file).map_err(failure)?;
+        saved.losses.iter().try_for_each(|loss| output::line(loss))?;
+        let (verdict, code) = if saved.losses.is_empty() {
+            ("Nothing is lost.", ExitCode::SUCCESS)
+        } else {
+            ("Check the lines above, and restore it with --bump-revision 1000000000 --mark-compacted.", INCOMPLETE.into())
+        };
+        output::line(&format!("Snapshot of revision {} saved at {}. {verdict}", saved.revision, self.file.display()))?;
+        Ok(code)
+    }
+}

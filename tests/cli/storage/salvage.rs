@@ -1,0 +1,340 @@
+//! `recover salvage`: real files with damage, compared with what was written to them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+    process::Command as Process,
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_core::offline::{
+    backup::{self, BackupContents, Salvaged},
+    recovery::DataPaths,
+};
+use quorate_proto::{
+    authpb,
+    etcdserverpb::{
+        AuthUserAddRequest, AuthUserDeleteRequest, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest,
+    },
+    mvccpb::KeyValue,
+};
+use quorate_raft::{Committed, EntryKind, HardState, LogEntry, LogKind, LogStore, LogWrite};
+use quorate_state::{
+    apply::{Applier, Command, Proposal, Reads, SharedState},
+    auth::{AuthCommand, Author},
+    mvcc::{Flush, SweepSpan, hash_kv, plan_sweep},
+};
+use quorate_storage::{
+    backend::{Backend, Compressor, Durable, Table},
+    data_dir::{DataDir, notes},
+    wal::EngineLog,
+};
+use rand::{Rng, SeedableRng, rngs::StdRng};
+use tempfile::TempDir;
+
+use crate::common::{Cluster, put_all, wait_for};
+
+/// The last 50 of the entries are only in the log.
+const ENTRIES: u64 = 2450;
+const LEASE: i64 = 7;
+
+/// The directory of a stopped member, and what was written to it.
+struct Written {
+    root: TempDir,
+    data: PathBuf,
+    /// The sound state file.
+    state: Vec<u8>,
+    page_bytes: usize,
+    /// The key and value of each revision. `None` is a delete.
+    history: BTreeMap<i64, (Bytes, Option<Bytes>)>,
+    hash: u32,
+}
+
+fn command(index: u64, revision: i64, random: &mut StdRng) -> Command {
+    let add = |name: &str| Command::Auth(AuthCommand::UserAdd(AuthUserAddRequest { name: name.into(), ..Default::default() }));
+    let number = random.random_range(0..600);
+    let key = if number == 0 { "long".repeat(200) } else { format!("key-{number}") }.into();
+    match index {
+        1 => Command::LeaseGrant(LeaseGrantRequest { id: LEASE, ttl: 600 }),
+        2 => add("kept"),
+        1810 => add("deleted"),
+        1910 => Command::Auth(AuthCommand::UserDelete(AuthUserDeleteRequest { name: "deleted".into() })),
+        2010 => Command::Compact(CompactionRequest { revision, physical: false }),
+        _ if random.random_ratio(1, 5) => Command::DeleteRange(DeleteRangeRequest { key, ..Default::default() }),
+        _ => {
+            let mut value = "text that can be compressed ".repeat(if index.is_multiple_of(40) { 400 } else { 25 }).into_bytes();
+            let random_bytes = value.len() / if index.is_multiple_of(80) { 1 } else { 10 };
+            random.fill(&mut value[..random_bytes]);
+            let lease = if number % 10 == 1 { LEASE } else { 0 };
+            Command::Put(PutRequest { key, value: value.into(), lease, ..Default::default() })
+        }
+    }
+}
+
+impl Written {
+    /// Writes a state with compressed and large records, and with deleted rows in its free pages.
+    fn new() -> Self {
+        let (root, mut random) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(1));
+        let data = root.path().join("data");
+        let dir = DataDir::open(&data, None).unwrap();
+        let (lmdb, log) = (dir.open_state().unwrap(), EngineLog::open(dir.log()).unwrap());
+        let backend = Arc::new(Backend::open(lmdb.clone()).unwrap());
+        let state = SharedState::load(backend.clone()).unwrap();
+        let (mut applier, mut compressor) = (Applier::open(state.clone()).unwrap(), Compressor::default());
+        let (mut history, mut entries, mut readers) = (BTreeMap::new(), Vec::new(), Vec::new());
+        for index in 1..=ENTRIES {
+            let command = command(index, state.store.current_revision(), &mut random);
+            let change = match &command {
+                Command::Put(put) => Some((put.key.clone(), Some(put.value.clone()))),
+                Command::DeleteRange(delete) => Some((delete.key.clone(), None)),
+                _ => None,
+            };
+            let data = Proposal { id: index, author: Author::default(), command }.encode();
+            entries.push(LogEntry { index, term: 1, kind: LogKind::Proposal, data: data.clone(), context: Bytes::new() });
+            let done = applier.apply(&Committed { index, term: 1, kind: EntryKind::Proposal, data }, |_| Reads::NONE).unwrap();
+            assert!(done.outcome.is_ok(), "entry {index}");
+            history.extend(done.changes.and(change).map(|change| (state.store.current_revision(), change)));
+            applier.end_batch();
+            if index.is_multiple_of(100) {
+                let (closed, compact) = (applier.close_generation().unwrap(), state.store.compact_revision());
+                let span = SweepSpan { from: 0, to: compact, compact };
+                let plan = || plan_sweep(&*lmdb.read().unwrap(), &backend.state().long, span, usize::MAX).unwrap();
+                let flush = Flush::new(closed.state, closed.generation, (index == 2200).then(|| plan().next_slice(usize::MAX)));
+                lmdb.commit(&mut |batch| flush.write(&mut compressor.wrap(batch))).unwrap();
+                flush.finish(&backend);
+                // A reader keeps the freed pages from being used again.
+                readers.extend((index == 1800).then(|| lmdb.read().unwrap()));
+            }
+        }
+        assert!(lmdb.read().unwrap().last(Table::Dictionary).unwrap().is_some());
+        let hard_state = Some(HardState { term: 1, vote: 1, commit: ENTRIES });
+        log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }]).unwrap();
+        dir.set_identity(1, 1, "m").unwrap();
+        let hash = hash_kv(&state.store, 0).unwrap().unwrap().hash;
+        let state = fs::read(data.join("state/000000.mdb")).unwrap();
+        Self { root, data, state, page_bytes: rustix::param::page_size(), history, hash }
+    }
+
+    fn pages(&self) -> impl Iterator<Item = (usize, &[u8])> {
+        self.state.chunks(self.page_bytes).enumerate()
+    }
+
+    /// Returns the root pages of the free pages and of the tables, in the last commit.
+    fn roots(&self) -> [usize; 2] {
+        let word = |page: &[u8], at: usize| usize::from_le_bytes(page[at..at + 8].try_into().unwrap());
+        let (_, meta) = self.pages().take(2).max_by_key(|(_, meta)| word(meta, 144)).unwrap();
+        [word(meta, 80), word(meta, 128)]
+    }
+
+    fn without(&self, pages: impl IntoIterator<Item = usize>) -> Vec<u8> {
+        let mut state = self.state.clone();
+        pages.into_iter().for_each(|page| state[page * self.page_bytes..][..self.page_bytes].fill(0));
+        state
+    }
+
+    /// Salvages the directory with this state file. Checks that each difference is reported.
+    fn salvage(&self, state: &[u8], case: &str) -> Vec<String> {
+        fs::write(self.data.join("state/000000.mdb"), state).unwrap();
+        let (file, before) = (self.root.path().join("backup"), files(&self.data));
+        let Salvaged { revision, losses } = backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
+        assert!(files(&self.data) == before, "{case}: the directory has changed");
+        let reports = |start: &str| losses.iter().any(|loss| loss.starts_with(start));
+        let case = format!("{case}: {:?}", &losses[..losses.len().min(20)]);
+        backup::status(&file).expect(&case);
+        let (contents, mut found) = (BackupContents::open(&file).unwrap(), BTreeMap::new());
+        let each = contents.records(|position, at, record| {
+            let kv = KeyValue::decode(record).unwrap();
+            let change = (kv.key, (at.len() == 17).then_some(kv.value));
+            assert!(self.history[&position.main] == change, "{case}: revision {} is false", position.main);
+            found.extend([change]);
+            true
+        });
+        each.unwrap();
+        let expected: BTreeMap<_, _> = self.history.range(..=revision).map(|(_, change)| change.clone()).collect();
+        for (key, _) in expected.iter().filter(|(key, value)| found.get(*key).unwrap_or(&None) != *value) {
+            let is_reported = reports(&format!("key \"{}\"", key.escape_ascii()))
+                || reports("keys: records and index")
+                || key.len() > 500 && reports("keys: the change of a very long key");
+            assert!(is_reported, "{case}: {key:?} differs");
+        }
+        let users: Vec<_> =
+            contents.users().unwrap().users.into_iter().map(|user| authpb::User::decode(user).unwrap().name).collect();
+        assert!(users == ["kept"] || users.is_empty() && reports("table user"), "{case}: {users:?}");
+        assert!(contents.leases().unwrap().contains_key(&LEASE) || reports("table lease"), "{case}");
+        assert!(self.history.range(revision + 1..).next().is_none() || reports("log:"), "{case}");
+        if losses.iter().all(|loss| loss.starts_with("state:")) {
+            assert_eq!(contents.hash_kv().unwrap().hash, self.hash, "{case}");
+        }
+        losses
+    }
+}
+
+fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files(&path) } else { [(path.clone(), fs::read(path).unwrap())].into() }).collect()
+}
+
+fn has(page: &[u8], part: &[u8]) -> bool {
+    page.windows(part.len()).any(|window| window == part)
+}
+
+#[test]
+fn damaged_structure_loses_nothing() {
+    let written = Written::new();
+    let [free, tables] = written.roots();
+    let pages = |wanted: fn(&[u8]) -> bool| written.pages().filter(move |(_, page)| wanted(page)).map(|(number, _)| number);
+    let branches = || pages(|page| page[10..12] == [1, 0]).filter(|page| *page != free);
+    let index = || {
+        pages(|page| {
+            page[10..12] == [2, 0] && page[usize::from(u16::from_le_bytes([page[16], page[17]])) + 8..].starts_with(b"key-")
+        })
+    };
+    assert!(branches().count() > 2 && index().count() > 2);
+    for (case, state) in [
+        ("sound", written.without([])),
+        ("branches", written.without(branches())),
+        ("index", written.without(index())),
+        ("index and branches", written.without(index().chain(branches()))),
+        ("free pages", written.without([free])),
+    ] {
+        assert_eq!(written.salvage(&state, case), [""; 0], "{case}");
+    }
+    for page in [0, 1, tables] {
+        let losses = written.salvage(&written.without([page]), &format!("page {page}"));
+        assert!(matches!(&losses[..], [loss] if loss.starts_with("state: its last commit")), "{losses:?}");
+    }
+}
+
+#[test]
+fn rows_that_may_be_deleted_are_reported() {
+    let written = Written::new();
+    let losses = written.salvage(&written.without([0, 1]), "meta pages");
+    let named: BTreeSet<_> = losses.iter().filter_map(|loss| loss.split('"').nth(1)).collect();
+    let newest: BTreeMap<_, _> = written.history.values().cloned().collect();
+    let existing = newest.values().flatten().count();
+    assert!(named.len() > existing / 10 * 9, "{} of {existing} keys are kept and named", named.len());
+    assert!(losses.iter().any(|loss| loss.contains("authentication may be disabled")));
+}
+
+#[test]
+fn lost_value_is_named_and_the_log_is_applied() {
+    let written = Written::new();
+    let newest: BTreeMap<_, _> = written.history.iter().map(|(revision, (key, value))| (key, (revision, value))).collect();
+    // A random value is not compressed.
+    let place = |part: &[u8]| written.state.windows(part.len()).position(|window| window == part);
+    let mut keys = newest.into_iter();
+    let (key, revision, at) = keys
+        .find_map(|(key, (revision, value))| {
+            Some((key, revision, place(value.as_ref()?.get(4000..4200).filter(|part| !part.is_ascii())?)?))
+        })
+        .unwrap();
+    let mut state = written.state.clone();
+    state[at] ^= 1;
+    let loss =
+        format!("key \"{}\": its value of revision {revision} is lost; the backup has an older one or none", key.escape_ascii());
+    assert_eq!(written.salvage(&state, "value"), [loss]);
+}
+
+/// The number of the table is the seed of the checksum, so these bits turn a lease into a user.
+#[test]
+fn changed_key_does_not_move_a_row_to_another_table() {
+    let written = Written::new();
+    let (mut state, row) = (written.state.clone(), [LEASE.to_be_bytes(), 600_i64.to_le_bytes()].concat());
+    for (at, _) in written.state.windows(row.len()).enumerate().filter(|(_, window)| *window == row) {
+        state[at] ^= Table::Lease as u8 ^ Table::User as u8;
+    }
+    let losses = written.salvage(&state, "lease");
+    assert_eq!(losses[0], "table lease: 0 of 1 rows were found");
+    assert!(losses[1].ends_with("its lease is lost, so it will not expire"), "{losses:?}");
+}
+
+#[test]
+fn other_files_may_be_damaged() {
+    let written = Written::new();
+    let salvage = |case| written.salvage(&written.state, case).join("\n");
+    fs::write(written.data.join("identity"), "{").unwrap();
+    notes::mark_damaged(&written.data, "a reason").unwrap();
+    assert_eq!(salvage("identity"), "");
+    notes::mark_damaged(&written.data, "found data inconsistency with peers").unwrap();
+    assert!(salvage("mark").contains("has differed from that of the other members"));
+    fs::write(written.data.join("state/CURRENT"), [0xff]).unwrap();
+    assert!(salvage("CURRENT").contains("CURRENT names no file"));
+    fs::write(written.data.join("log/0000000000000001.raftlog"), [1; 500]).unwrap();
+    assert!(salvage("log").contains("log: changes after revision"));
+    let inside = backup::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
+    assert!(inside.to_string().contains("must not be changed"), "{inside}");
+}
+
+/// `QUORATE_TEST_DAMAGES` sets the number of damaged files.
+#[test]
+fn random_damage_is_mended_or_reported() {
+    let (written, mut complete) = (Written::new(), 0);
+    let seeds = std::env::var("QUORATE_TEST_DAMAGES").map_or(60, |seeds| seeds.parse().unwrap());
+    for seed in 0..seeds {
+        let (mut random, mut state, size) = (StdRng::seed_from_u64(seed), written.state.clone(), written.page_bytes);
+        let pages = state.len() / size;
+        let structure: Vec<_> = written.pages().filter(|(_, page)| page[10..12] == [1, 0]).map(|(page, _)| page).collect();
+        for _ in 0..1 << random.random_range(0..7) {
+            let page = match random.random_range(0..20) {
+                0 => random.random_range(0..2),
+                1 | 2 => written.roots()[random.random_range(0..2)],
+                3..6 => structure[random.random_range(0..structure.len())],
+                _ => random.random_range(0..pages),
+            };
+            let (start, sector) = (page * size, page * size + 512 * random.random_range(0..size / 512));
+            match random.random_range(0..7) {
+                0 => state[start + random.random_range(0..160)] ^= 1 << random.random_range(0..8),
+                1 => state[start + size - random.random_range(1..600)] ^= 1 << random.random_range(0..8),
+                2 => state[start + random.random_range(0..size)] = random.random(),
+                3 => state[sector..sector + 512].fill(0),
+                4 => random.fill(&mut state[sector..sector + 512]),
+                5 => state[start..start + size].fill(0),
+                _ => state[start..start + size].copy_from_slice(&written.state[random.random_range(0..pages) * size..][..size]),
+            }
+        }
+        if random.random_ratio(1, 8) {
+            state.truncate(random.random_range(0..state.len()));
+        }
+        complete += u64::from(written.salvage(&state, &format!("seed {seed}")).is_empty());
+    }
+    assert!((1..seeds).contains(&complete), "{complete} were complete");
+}
+
+#[tokio::test]
+async fn refused_directory_is_salvaged_and_restored() {
+    let quorate = |args: &[String]| Process::new(env!("CARGO_BIN_EXE_quorate")).args(args).output().unwrap();
+    let mut cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    put_all(&clients, (0..500).map(|number| (format!("key-{number}"), format!("value-{number}.")))).await;
+    let hash = clients.hash_kv(0).await.unwrap().hash;
+    let file = cluster.dir().join("salvaged.db").display().to_string();
+    let member = &mut cluster.members[0];
+    let salvage = ["recover", "salvage", "--data-dir", member.data_dir.to_str().unwrap(), &file].map(String::from);
+    assert_eq!(quorate(&salvage).status.code(), Some(1), "the directory is in use");
+    member.terminate().await;
+
+    let path = member.data_dir.join("state").join(fs::read_to_string(member.data_dir.join("state/CURRENT")).unwrap());
+    let mut state = fs::read(&path).unwrap();
+    state.chunks_mut(rustix::param::page_size()).filter(|page| page[10..12] == [1, 0]).for_each(|branch| branch.fill(0));
+    fs::write(&path, &state).unwrap();
+    member.start();
+    wait_for("the member exits", async || member.exited()).await;
+    assert!(member.log_text().contains("quorate recover salvage"), "{}", member.log_text());
+
+    let mut worse = state.clone();
+    for at in (0..state.len()).filter(|at| state[*at..].starts_with(b"value-77.")) {
+        worse[at] ^= 1;
+    }
+    for (state, code, text) in [(worse, 3, "key \"key-77\": its value"), (state, 0, "Nothing is lost")] {
+        fs::write(&path, state).unwrap();
+        let output = quorate(&salvage);
+        assert!(output.status.code() == Some(code) && has(&output.stdout, text.as_bytes()), "{output:?}");
+    }
+    fs::remove_dir_all(&member.data_dir).unwrap();
+    assert!(quorate(&member.creation_flags(&["snapshot", "restore", &file])).status.success());
+    member.restart().await;
+    assert_eq!(cluster.clients().await.hash_kv(0).await.unwrap().hash, hash);
+}
