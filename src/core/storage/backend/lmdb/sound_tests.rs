@@ -5,9 +5,10 @@ use std::{env, path::Path, sync::Arc};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    super::{Batch, Durable, Result, StoreCopy, Table, pages},
+    super::{Batch, Durable, Result, StoreCopy, Table, pages, salvage_rows},
     Lmdb,
 };
+use crate::memory_store::MemoryStore;
 
 /// Commits in one file, before it is defragmented.
 const COMMITS_PER_FILE: u64 = 250;
@@ -46,18 +47,27 @@ fn random_work_causes_no_false_alarm() {
             let target = Arc::new(Lmdb::open_unsynced(&dir.path().join((file + 1).to_string())).unwrap());
             let mut copy = StoreCopy::new(target.clone());
             while !copy.step(&*lmdb.read().unwrap(), 100_000).unwrap() {}
-            lmdb = target;
+            drop((readers, std::mem::replace(&mut lmdb, target)));
+            Lmdb::open_read_only(&path).unwrap();
+            let losses = salvage_rows(&path, &MemoryStore::default()).unwrap();
+            assert!(losses.incomplete.is_empty() && !losses.may_lack_last_commit, "seed {seed}, file {file}: {losses:?}");
         }
     }
 }
 
-/// Runs the checks of the start, of scans and of searches.
+/// Runs the checks of the start, of the scrub thread, of scans and of searches.
 fn check(lmdb: &Lmdb, path: &Path) -> Result<()> {
     pages::check_all(path).map_err(|error| super::page_error(error, "file"))?;
+    lmdb.check_pages()?;
     let disk = lmdb.read()?;
-    for table in [Table::Record, Table::Index] {
-        for row in disk.scan(table, &[])?.step_by(20) {
-            disk.seek(table, row?.0)?;
+    for table in Table::ALL {
+        // A whole scan ends with an error if the number of rows is wrong.
+        let rows = disk.scan(table, &[])?.collect::<Result<Vec<_>>>()?;
+        assert!(rows.is_sorted_by(|before, after| before.0 < after.0) && disk.last(table)? == rows.last().copied());
+        for &(key, value) in rows.iter().step_by(20) {
+            assert!(disk.seek(table, key)? == Some((key, value)) && disk.get(table, key)? == Some(value));
+            // This search ends between two rows.
+            disk.seek(table, &[key, &[0]].concat())?;
         }
     }
     Ok(())
@@ -84,7 +94,7 @@ impl Work {
             let value = vec![1; random.random_range(0..bytes_max)];
             let number: u8 = random.random();
             // Long keys make deep trees.
-            let key = vec![number; 1 + usize::from(number) * 2];
+            let key = vec![number; (1 + usize::from(number) * 2).min(510)];
             match random.random_range(0..3) {
                 0 => {
                     self.next_record += 1;
