@@ -220,8 +220,9 @@ impl Mirror {
 
     /// Warns once, when a key with a TTL appears. It never returns.
     async fn warn_of_ttls(&self) -> Result<(), CliError> {
+        let (key, range_end) = key::open_range(self.prefix.clone(), true, false);
         // Errors of the source are left to the copy, which waits for it or fails.
-        while !ttl::warn_of_copied_prefix(&self.source, &self.prefix).await.unwrap_or(false) {
+        while !ttl::warn_of_copies(&self.source, &key, &range_end).await.unwrap_or(false) {
             tokio::time::sleep(TTL_INTERVAL).await;
         }
         std::future::pending().await

@@ -45,15 +45,21 @@ fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
     // Quorate reuses free pages and does not count them. etcd counts its whole file.
     let is_quorate = metrics.value("quorate_heartbeat_interval_seconds").is_some();
     let (counted, shrink) = if is_quorate {
-        (in_use, "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.")
+        // It charges less than its pages if the data would be smaller in etcd.
+        let charged = metrics.value("quorate_quota_used_percent").map_or(in_use, |percent| percent / 100.0 * quota);
+        (charged, "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.")
     } else {
         (size, "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.")
     };
     let (share, limit) = if quota > 0.0 { (counted / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
     let free = metrics.value("quorate_disk_available_bytes").filter(|free| *free >= 0.0);
+    let usable = metrics.value("quorate_disk_usable_bytes");
     let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
     let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
-        .critical_if(free.is_some_and(|free| free < 256e6), "Free space on the disk now: the member stops when it is full.")
+        .critical_if(
+            usable.is_some_and(|usable| usable < 10e6),
+            "Free space on the disk now: the member refuses writes without it.",
+        )
         .critical_if(share >= 0.95, shrink)
         .warning_if(free.is_some_and(|free| free < in_use), "Free space on the disk: a snapshot from the leader would not fit.")
         .warning_if(share >= 0.8, shrink)

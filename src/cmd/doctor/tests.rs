@@ -201,7 +201,8 @@ fn differences_between_members_are_found() {
 #[test]
 fn scarce_resources_are_found() {
     assert_eq!(problems(|member| member.status.db_size = 850_000_000), [("space", Warning)]);
-    assert_eq!(with_metric("quorate_disk_available_bytes 1000"), [("space", Critical)]);
+    assert_eq!(with_metric("quorate_disk_usable_bytes 1000"), [("space", Critical)]);
+    assert_eq!(with_metric("quorate_disk_available_bytes 200000000\nquorate_disk_usable_bytes 130000000"), []);
     assert_eq!(with_metric("process_open_fds 9900"), [("files", Critical)]);
     assert_eq!(with_metric("process_max_fds 1024"), [("files", Note)]);
     assert_eq!(problems(|member| member.certificates = vec![("a".into(), 1e9), ("b".into(), 1e6)]), [("certificates", Warning)]);

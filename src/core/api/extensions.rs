@@ -162,7 +162,7 @@ impl storage_server::Storage for ExtensionsService {
             let _turn = turn;
             let ((key, directory), _) =
                 read_result(&server, server.state.tree.read_at(0, Scope::ALL, |tree| tree.expiring(&range)))?;
-            Ok(Response::new(ExpiringResponse { key, directory }))
+            Ok(Response::new(ExpiringResponse { key, directory, uses_v2: server.state.tree.records.read().is_used() }))
         })
         .await
     }

@@ -20,7 +20,6 @@ mod tests;
 
 use std::{path::PathBuf, time::Duration};
 
-use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::cmd::support::{
@@ -129,6 +128,9 @@ impl Args {
         if self.abort {
             return abort(&mut copy).await;
         }
+        if !copy.target.state.open {
+            ttl::refuse_live_copy(copy.source.client()).await?;
+        }
         // This comes before the session begins, because that ends a command that is still copying.
         if self.finish && !self.clients_stopped && !copy.target.state.open {
             switch::refuse_locks(&copy).await?;
@@ -136,7 +138,6 @@ impl Args {
         if copy.target.state.open || !copy.target.begin(self.finish).await? {
             return output::line("The migration is complete: the target is open for writes");
         }
-        ttl::warn_of_copied_prefix(copy.source.client(), &Bytes::new()).await?;
         let mut signals = Signals::listen()?;
         if self.finish {
             source_revision(&copy).await?;

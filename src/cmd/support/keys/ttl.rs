@@ -1,19 +1,22 @@
 //! Warns when a command loses a TTL of the HTTP keys API. etcd's protocol cannot read or set one.
 
+use super::requests;
 use crate::cmd::support::{
     client::{Client, Retry},
-    error::{CliError, note},
+    error::{CliError, Kind, note},
     gotext::quote,
-    key,
 };
 use bytes::Bytes;
-use quorate_proto::storage::{ExpiringRequest, ExpiringResponse};
+use quorate_proto::{
+    etcdserverpb::RangeRequest,
+    storage::{ExpiringRequest, ExpiringResponse},
+};
 use tonic::Code;
 
 /// Warns if a key in a range has a TTL, which its copy does not get. Returns whether there is no
 /// need to ask again: it has warned, or the server has no such TTLs.
 pub(crate) async fn warn_of_copies(client: &Client, key: &Bytes, range_end: &Bytes) -> Result<bool, CliError> {
-    let Some(ExpiringResponse { key, directory }) = expiring(client, key, range_end).await? else { return Ok(true) };
+    let Some(ExpiringResponse { key, directory, .. }) = expiring(client, key, range_end).await? else { return Ok(true) };
     if key || directory {
         let owner = if key { "a key" } else { "a directory" };
         note(format_args!(
@@ -23,10 +26,19 @@ pub(crate) async fn warn_of_copies(client: &Client, key: &Bytes, range_end: &Byt
     Ok(key || directory)
 }
 
-/// Like [`warn_of_copies`], for all keys with a prefix.
-pub(crate) async fn warn_of_copied_prefix(client: &Client, prefix: &Bytes) -> Result<bool, CliError> {
-    let (key, range_end) = key::open_range(prefix.clone(), true, false);
-    warn_of_copies(client, &key, &range_end).await
+/// Fails if a cluster has used the HTTP keys API. A watch shows neither its directories and TTLs, nor
+/// the revisions that change only those.
+pub(crate) async fn refuse_live_copy(client: &Client) -> Result<(), CliError> {
+    let reply = expiring(client, &"\0".into(), &"\0".into()).await?;
+    // Earlier builds have these TTLs as keys.
+    let as_keys = RangeRequest { count_only: true, ..requests::with_prefix(&"!v2/ttl/".into(), 0) };
+    if reply.is_some_and(|reply| reply.uses_v2) || requests::range(client, as_keys).await?.count > 0 {
+        let text = "the source uses the HTTP keys API, whose directories and TTLs a live migration cannot copy";
+        return Err(
+            CliError::new(Kind::General, text).hint("Use `quorate snapshot save` and `snapshot restore`, which keep them")
+        );
+    }
+    Ok(())
 }
 
 /// Runs `write`, which changes the value of a key. Warns if that has removed its TTL.

@@ -30,7 +30,12 @@ use crate::{
     },
     server::corruption::DIFFERS_FROM_PEERS,
 };
-use quorate_state::{apply::read_applied, etcd::export, mvcc::StoredRevisions};
+use quorate_state::{
+    apply::read_applied,
+    etcd::{add_empty_record, export},
+    mvcc::StoredRevisions,
+    tree::OLDEST_ROW,
+};
 use quorate_storage::{
     backend::{self, Backend, BackendError, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, table, unpack_record},
     bbolt::{digest::DigestWriter, measure, write},
@@ -65,6 +70,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
     let replayed = replay(from, &state, losses.is_empty());
     state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
     let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
+    state.commit(&mut |batch| add_bounds(state.read()?.as_ref(), batch, revision))?;
     if let Err(error) = replayed {
         // The remedy after the semicolon is this command.
         let reason = error.to_string().split("; ").take(1).collect::<String>();
@@ -131,6 +137,19 @@ fn mend_index(disk: &dyn DurableRead, batch: &mut dyn Batch, rows: &mut RowLosse
     Ok(())
 }
 
+/// Replaces two rows without which a restore would fail or go back in time, if they are lost: a record
+/// of the current revision, and the first row of the tree.
+fn add_bounds(disk: &dyn DurableRead, batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
+    let last = disk.last(Table::Record)?.and_then(|(key, _)| Revision::from_record_key(key));
+    if last.map_or(1, |(last, _)| last.main).max(StoredRevisions::read(disk)?.compact) < revision {
+        add_empty_record(batch, revision)?;
+    }
+    if disk.seek(Table::Tree, &OLDEST_ROW)?.is_some_and(|(key, _)| key != OLDEST_ROW) {
+        batch.put(Table::Tree, &OLDEST_ROW, &revision.to_le_bytes())?;
+    }
+    Ok(())
+}
+
 /// Describes the losses that cannot be named key by key.
 fn table_losses(rows: &RowLosses) -> Vec<String> {
     let mut losses = Vec::new();
@@ -140,7 +159,11 @@ fn table_losses(rows: &RowLosses) -> Vec<String> {
     }
     for (table, (found, recorded)) in rows.incomplete.iter().filter(|(table, _)| !HISTORY.contains(table)) {
         let recorded = recorded.map_or("an unknown number of".into(), |rows| rows.to_string());
-        let effect = if *table == Table::Meta { "; authentication may be disabled in the backup" } else { "" };
+        let effect = match table {
+            Table::Meta => "; authentication may be disabled in the backup",
+            Table::Tree => "; a TTL of the HTTP keys API may be missing, or a removed one may be back",
+            _ => "",
+        };
         losses.push(format!("table {}: {found} of {recorded} rows were found{effect}", table.name()));
     }
     losses

@@ -24,7 +24,7 @@ use quorate_storage::{
 };
 
 /// The key of the row that holds the oldest readable revision, as a little-endian i64.
-pub(crate) const OLDEST_ROW: [u8; 12] = [0; 12];
+pub const OLDEST_ROW: [u8; 12] = [0; 12];
 /// Past revisions at which a wait may begin. Source: etcd 3.4, `etcdserver/api/v2store/store.go`.
 pub const HISTORY_REVISIONS: i64 = 1000;
 /// Changes that are kept for reads in progress and for slow waits. Older ones are forgotten as in a
@@ -77,6 +77,11 @@ impl Records {
     /// Whether the records have their own table. Otherwise they are keys.
     pub fn has_table(&self) -> bool {
         self.has_table
+    }
+
+    /// Whether the table has any version of a record.
+    pub fn is_used(&self) -> bool {
+        self.has_table && !self.versions.is_empty()
     }
 
     /// The oldest main revision that can be read.

@@ -11,9 +11,10 @@ use heed::{RoTxn, RwTxn};
 use super::{
     super::{Result, Table, unpacked_len},
     environment::{OpenFile, fault},
-    rows::{CHECKSUM_BYTES, checked, checksum},
+    rows::{CHECKSUM_BYTES, checked},
 };
 
+/// The key of the only row. Its value is the sum and the inverted sum, each a little-endian u64.
 const KEY: &[u8] = b"records";
 /// The header of an element in a leaf of bbolt. Source: bbolt 1.4, `internal/common/page.go`.
 const ELEMENT_BYTES: u64 = 16;
@@ -37,7 +38,7 @@ impl OpenFile {
     /// Returns the sum. `None` in a file of an earlier build, and if its row is damaged.
     pub(super) fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
         let row = self.etcd_size.map(|tree| tree.get(txn, KEY)).transpose().map_err(fault(&self.place, "read"))?.flatten();
-        Ok(row.and_then(|row| checked(Table::Meta, KEY, row).ok()?.try_into().ok()).map(u64::from_le_bytes))
+        Ok(row.and_then(|row| Some(u64::from_le_bytes(*row.first_chunk()?)).filter(|bytes| *row == encode(*bytes))))
     }
 
     /// Returns the sum. If it is missing, this reads all records.
@@ -56,8 +57,8 @@ impl OpenFile {
     }
 
     pub(super) fn set_etcd_size(&self, txn: &mut RwTxn<'_>, bytes: u64) -> Result<()> {
-        let (tree, value) = (self.etcd_size.expect("a writable file has every tree"), bytes.to_le_bytes());
-        tree.put(txn, KEY, &[&value[..], &checksum(Table::Meta, KEY, &value)].concat()).map_err(fault(&self.place, "write"))
+        let tree = self.etcd_size.expect("a writable file has every tree");
+        tree.put(txn, KEY, &encode(bytes)).map_err(fault(&self.place, "write"))
     }
 
     /// Returns the size of the records in etcd, plus the pages of the tables that etcd has too.
@@ -71,6 +72,10 @@ impl OpenFile {
         }
         Ok(Some(bytes))
     }
+}
+
+fn encode(bytes: u64) -> Vec<u8> {
+    [bytes.to_le_bytes(), (!bytes).to_le_bytes()].concat()
 }
 
 #[cfg(test)]

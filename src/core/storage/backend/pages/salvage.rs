@@ -14,7 +14,7 @@ use super::{
     super::{
         BackendError, Durable, Result, Table,
         lmdb::rows::{CHECKSUM_BYTES, checksum},
-        table::BACKEND_KEY_BYTES_MAX,
+        table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
     },
     BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Walk, check_leaf, damage, free_pages, newest, number,
     read_at, short,
@@ -181,7 +181,7 @@ impl Source {
         let mut has_conflict = is_free(meta.trees.root);
         let trees = self.walk().tables(&meta.trees).ok().filter(|_| !has_conflict);
         let (mut recorded, mut linked, mut open) = (Counts::default(), HashMap::new(), Vec::new());
-        for (name, tree) in trees.iter().flatten() {
+        for (name, tree) in trees.iter().flatten().filter(|(name, _)| name != ETCD_SIZE_TREE) {
             let table = Table::from_name(name).unwrap_or(Table::Record);
             recorded[table as usize] = recorded[table as usize].saturating_add(tree.rows);
             open.push((tree.root, table));
