@@ -23,7 +23,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("src/core/storage/", &["revision", "disk_space", "writeback", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
     (
         "src/core/state/",
-        &["key_range", "mvcc", "refusal", "lease", "alarm", "prefix_quota", "membership", "auth", "tree", "apply", "etcd"],
+        &["key_range", "mvcc", "refusal", "lease", "alarm", "membership", "auth", "tree", "prefix_quota", "apply", "etcd"],
     ),
     (
         "src/core/",

@@ -143,9 +143,13 @@ impl Written {
         assert!(files(&self.data) == before, "{case}: the directory has changed");
         let reports = |start: &str| losses.iter().any(|loss| loss.starts_with(start));
         let case = format!("{case}: {:?}", &losses[..losses.len().min(20)]);
-        backup::status(&file).expect(&case);
+        assert_eq!(backup::status(&file).expect(&case).revision, revision, "{case}");
         let (contents, mut found) = (BackupContents::open(&file).unwrap(), BTreeMap::new());
         let each = contents.records(|position, at, record| {
+            if record.is_empty() {
+                assert!(position.main == revision && !losses.is_empty(), "{case}: only a lost last record is replaced");
+                return true;
+            }
             let kv = KeyValue::decode(record).unwrap();
             let change = (kv.key, (at.len() == 17).then_some(kv.value));
             assert!(self.history[&position.main] == change, "{case}: revision {} is false", position.main);

@@ -34,7 +34,6 @@ use quorate_state::{
     apply::read_applied,
     etcd::{add_empty_record, export},
     mvcc::StoredRevisions,
-    tree::OLDEST_ROW,
 };
 use quorate_storage::{
     backend::{self, Backend, BackendError, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, table, unpack_record},
@@ -144,8 +143,8 @@ fn add_bounds(disk: &dyn DurableRead, batch: &mut dyn Batch, revision: i64) -> b
     if last.map_or(1, |(last, _)| last.main).max(StoredRevisions::read(disk)?.compact) < revision {
         add_empty_record(batch, revision)?;
     }
-    if disk.seek(Table::Tree, &OLDEST_ROW)?.is_some_and(|(key, _)| key != OLDEST_ROW) {
-        batch.put(Table::Tree, &OLDEST_ROW, &revision.to_le_bytes())?;
+    if disk.seek(Table::Tree, &table::TREE_OLDEST_ROW)?.is_some_and(|(key, _)| key != table::TREE_OLDEST_ROW) {
+        batch.put(Table::Tree, &table::TREE_OLDEST_ROW, &revision.to_le_bytes())?;
     }
     Ok(())
 }

@@ -16,10 +16,10 @@ use super::{
 use crate::{
     mvcc::{MvccStore, View},
     prefix_quota::PrefixQuotaChange,
-    tree::{OLDEST_ROW, Records, Tree, old_format},
+    tree::{Records, Tree, old_format},
 };
 use quorate_storage::{
-    backend::{self, Backend, BackendError, Durable, Table},
+    backend::{self, Backend, BackendError, Durable, Table, table::TREE_OLDEST_ROW},
     bbolt::{Database, ReadAt},
 };
 
@@ -63,7 +63,7 @@ impl Extensions {
         let view = || View::new(keys.backend().state(), keys.current_revision());
         // Any user of etcd may have written keys with the names of records. They must stay keys.
         if self.tree.is_empty() && self.is_from_etcd && !old_format::keys(&view())?.is_empty() {
-            self.tree.push((OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
+            self.tree.push((TREE_OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
         }
         store.commit(&mut |batch| self.tree.iter().try_for_each(|(key, value)| batch.put(Table::Tree, key, value)))?;
         let records = Tree::load(Arc::clone(&keys))?.records.into_inner();

@@ -12,9 +12,9 @@ use super::{
     store::{MvccStore, RevisionRefusal},
     view::View,
 };
-use crate::{key_range::KeyRange, tree::OLDEST_ROW};
+use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{BackendError, Result, Table},
+    backend::{BackendError, Result, Table, table::TREE_OLDEST_ROW},
     revision::Revision,
 };
 
@@ -142,7 +142,7 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
         // common order.
         let mut sum = 0_u32;
         let mut add = |key: &[u8], value: &[u8]| {
-            if table == Table::Tree && key == OLDEST_ROW {
+            if table == Table::Tree && key == TREE_OLDEST_ROW {
                 return;
             }
             let start = crc32c::crc32c(&key.len().to_le_bytes());

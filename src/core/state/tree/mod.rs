@@ -35,6 +35,6 @@ pub use node::{Action, Event, Node, Problem, TreeRefusal};
 pub use read::Reader;
 pub use scope::Scope;
 pub use store::Tree;
-pub use table::{HISTORY_REVISIONS, OLDEST_ROW, Records};
+pub use table::{HISTORY_REVISIONS, Records};
 pub(crate) use write::KeyChange;
 pub use write::{TreeReply, TreeWrite, plan};

@@ -18,13 +18,11 @@ use super::{
 use quorate_storage::{
     backend::{
         BackendError, Generation, Result, Row, Table,
-        table::{from_revision_key, revision_key},
+        table::{TREE_OLDEST_ROW, from_revision_key, revision_key},
     },
     revision::Revision,
 };
 
-/// The key of the row that holds the oldest readable revision, as a little-endian i64.
-pub const OLDEST_ROW: [u8; 12] = [0; 12];
 /// Past revisions at which a wait may begin. Source: etcd 3.4, `etcdserver/api/v2store/store.go`.
 pub const HISTORY_REVISIONS: i64 = 1000;
 /// Changes that are kept for reads in progress and for slow waits. Older ones are forgotten as in a
@@ -54,7 +52,7 @@ impl Records {
 
     /// Begins to use the table, without any records.
     pub(crate) fn with_table(oldest: i64, out: &Generation) -> Self {
-        out.put_small(Table::Tree, &OLDEST_ROW, &oldest.to_le_bytes());
+        out.put_small(Table::Tree, &TREE_OLDEST_ROW, &oldest.to_le_bytes());
         Self { oldest, has_table: true, ..Self::default() }
     }
 
@@ -63,7 +61,7 @@ impl Records {
     pub(crate) fn from_rows<'a>(mut rows: impl Iterator<Item = Result<Row<'a>>>, current: i64) -> Result<Option<Self>> {
         let damaged = |key: &[u8]| BackendError::Damaged { table: Table::Tree.name(), key: key.to_vec() };
         let Some((key, oldest)) = rows.next().transpose()? else { return Ok(None) };
-        let oldest = oldest.try_into().ok().map(i64::from_le_bytes).filter(|oldest| key == OLDEST_ROW && *oldest <= current);
+        let oldest = oldest.try_into().ok().map(i64::from_le_bytes).filter(|oldest| key == TREE_OLDEST_ROW && *oldest <= current);
         let mut records = Self { oldest: oldest.ok_or_else(|| damaged(key))?, has_table: true, ..Self::default() };
         for row in rows {
             let (key, value) = row?;
@@ -160,7 +158,7 @@ impl Records {
         }
         if self.has_table && self.oldest != before {
             out.delete_small_rows(Table::Tree, forgotten.iter());
-            out.put_small(Table::Tree, &OLDEST_ROW, &self.oldest.to_le_bytes());
+            out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
         }
     }
 }

@@ -100,6 +100,9 @@ impl Table {
 pub(crate) const SECOND_RECORD_TREE: &str = "record2";
 /// The name of the LMDB tree with the size of the records. See `lmdb/etcd_size.rs`.
 pub(crate) const ETCD_SIZE_TREE: &str = "etcd_size";
+/// The key of the first row of [`Table::Tree`]. Its value is the oldest revision at which the table
+/// can be read, as a little-endian i64.
+pub const TREE_OLDEST_ROW: [u8; 12] = [0; 12];
 /// Longest key that LMDB accepts in its default build.
 pub const BACKEND_KEY_BYTES_MAX: usize = 511;
 /// Bytes of an index key after the escaped key: the terminator and the inverted revision.
