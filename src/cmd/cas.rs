@@ -61,12 +61,14 @@ impl Args {
             target_union => Compare { key: key.clone(), target: CompareTarget::Value.into(), target_union, ..Default::default() },
         };
         let exists = !self.if_absent && self.if_mod_rev != Some(0);
+        if exists {
+            ttl::Overwrites::default().check(client, &key).await?;
+        }
         let writes = if self.dry_run { Vec::new() } else { vec![requests::set_value(&key, value, exists)] };
-        let write = async {
-            let reply = requests::run_if(client, vec![compare], writes).await?;
-            if reply.succeeded { Ok(reply) } else { Err(requests::conflict(client, &key).await) }
-        };
-        let reply = if exists && !self.dry_run { ttl::warn_of_write(client, &key, write).await } else { write.await }?;
+        let reply = requests::run_if(client, vec![compare], writes).await?;
+        if !reply.succeeded {
+            return Err(requests::conflict(client, &key).await);
+        }
         let text = if self.dry_run { "The condition holds; nothing was written" } else { "OK" };
         output.result(text, row!["revision" => reply.header.unwrap_or_default().revision, "written" => !self.dry_run])
     }

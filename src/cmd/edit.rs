@@ -49,8 +49,7 @@ impl Args {
         if self.dry_run {
             return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
         }
-        let saved = ttl::warn_of_write(client, &old.key, save(client, &old, new, &file, endpoints)).await;
-        let revision = saved.map_err(|error| keep(&mut file, error))?;
+        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| keep(&mut file, error))?;
         output.result("OK", row!["revision" => revision, "written" => true])
     }
 }
@@ -79,6 +78,7 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
 
 /// Writes the value if the key is unchanged, and returns the new revision.
 async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoints: &[String]) -> Result<i64, CliError> {
+    ttl::Overwrites::default().check(client, &old.key).await?;
     let write = requests::set_value(&old.key, new, old.mod_revision != 0);
     let reply = requests::run_if(client, vec![requests::modified_at(&old.key, old.mod_revision)], vec![write]).await?;
     if reply.succeeded {

@@ -73,7 +73,7 @@ impl Args {
             return Err(CliError::bad_args("export has only one format").hint("For others, use `quorate get --prefix --output`."));
         }
         let range = with_prefix(&key::bytes(self.prefix.clone().unwrap_or_default()), self.rev);
-        ttl::warn_of_copies(client, &range.key, &range.range_end).await?;
+        ttl::warn_of_copies(client, &range).await?;
         let Some(path) = &self.file else {
             let mut scan = Scan::start(client, range).await?;
             return self.copy(&mut scan, &mut |kvs| Ok(io::stdout().write_all(lines(kvs).as_bytes())?)).await;

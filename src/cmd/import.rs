@@ -11,6 +11,7 @@ use super::support::{
     keys::{
         progress::{self, RateLimit},
         requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+        ttl::Overwrites,
     },
     output::{from_lossless, row},
 };
@@ -74,6 +75,7 @@ struct Counts {
     unchanged: u64,
     existing: u64,
     leased: u64,
+    overwrites: Overwrites,
 }
 
 impl Args {
@@ -152,6 +154,9 @@ impl Args {
                     return Err(error.hint("Use --existing=overwrite or --existing=skip."));
                 }
                 (kv, _) => {
+                    if kv.is_some() {
+                        counts.overwrites.check(client, &put.key).await?;
+                    }
                     compares.push(requests::modified_at(&put.key, kv.map_or(0, |kv| kv.mod_revision)));
                     writes.push(Request::RequestPut(put));
                 }

@@ -19,7 +19,7 @@ use super::{
         error::{CliError, Kind, note},
         gotext::parse_bool,
         key,
-        keys::ttl,
+        keys::{requests::with_prefix, ttl},
         output, rpc_error,
         watcher::{Watch, Watcher},
     },
@@ -220,9 +220,8 @@ impl Mirror {
 
     /// Warns once, when a key with a TTL appears. It never returns.
     async fn warn_of_ttls(&self) -> Result<(), CliError> {
-        let (key, range_end) = key::open_range(self.prefix.clone(), true, false);
         // Errors of the source are left to the copy, which waits for it or fails.
-        while !ttl::warn_of_copies(&self.source, &key, &range_end).await.unwrap_or(false) {
+        while !ttl::warn_of_copies(&self.source, &with_prefix(&self.prefix, 0)).await.unwrap_or(false) {
             tokio::time::sleep(TTL_INTERVAL).await;
         }
         std::future::pending().await

@@ -153,15 +153,17 @@ impl storage_server::Storage for ExtensionsService {
     }
 
     async fn expiring(&self, request: Request<ExpiringRequest>) -> Result<Response<ExpiringResponse>, Status> {
-        let (credentials, ExpiringRequest { key, range_end }) = accept_request(&self.server, request)?;
+        let (credentials, ExpiringRequest { key, range_end, revision }) = accept_request(&self.server, request)?;
         let server = self.server.clone();
         server.linearizable().await?;
         credentials.authorize(&server, |auth, author| auth.check_range(author, &key, &range_end)).await?;
         let (range, turn) = (KeyRange::new(&key, &range_end), admit_long_read(&server, &credentials).await?);
         run_blocking(move || {
             let _turn = turn;
+            // The history of the tree may be shorter than that of the keys.
+            let revision = if revision > 0 { revision.max(server.state.tree.records.read().oldest()) } else { 0 };
             let ((key, directory), _) =
-                read_result(&server, server.state.tree.read_at(0, Scope::ALL, |tree| tree.expiring(&range)))?;
+                read_result(&server, server.state.tree.read_at(revision, Scope::ALL, |tree| tree.expiring(&range)))?;
             Ok(Response::new(ExpiringResponse { key, directory, uses_v2: server.state.tree.records.read().is_used() }))
         })
         .await

@@ -52,9 +52,9 @@ pub enum ServeError {
     )]
     Removed { member: u64, path: String },
     #[error(
-        "--quota-backend-bytes={quota} is below the {in_use} bytes that are stored; keep the earlier quota, then delete keys and compact"
+        "--quota-backend-bytes={quota} is below the {charged} bytes that the stored data counts for; keep the earlier quota, then delete keys and compact"
     )]
-    QuotaBelowData { quota: i64, in_use: u64 },
+    QuotaBelowData { quota: i64, charged: u64 },
     /// The directory is now marked as damaged. Another start waits for the repair.
     #[error("{0}")]
     Damaged(String),

@@ -23,10 +23,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Refuses a space quota that was lowered below the size of the stored data. A member that has only
 /// filled its unchanged quota may start.
 pub(crate) fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
-    let in_use = backend.state().durable.sizes()?.charged;
+    let charged = backend.state().durable.sizes()?.charged;
     // A negative quota means no limit. As an unsigned number it is above all other quotas.
     let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
-    if quota.cast_unsigned() < before.min(in_use) { Err(ServeError::QuotaBelowData { quota, in_use }) } else { Ok(()) }
+    if quota.cast_unsigned() < before.min(charged) { Err(ServeError::QuotaBelowData { quota, charged }) } else { Ok(()) }
 }
 
 /// Checks a member that has caught up, and starts its jobs.

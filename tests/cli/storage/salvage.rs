@@ -256,6 +256,15 @@ fn changed_key_does_not_move_a_row_to_another_table() {
 }
 
 #[test]
+fn table_whose_description_is_zeroed_is_not_taken_for_empty() {
+    let written = Written::new();
+    let (mut state, start) = (written.state.clone(), written.roots()[1] * written.page_bytes);
+    let name = state[start..].windows(5).position(|window| window == b"lease").unwrap();
+    state[start + name + 5..][..48].fill(0);
+    assert!(!written.salvage(&state, "description").is_empty());
+}
+
+#[test]
 fn other_files_may_be_damaged() {
     let written = Written::new();
     let salvage = |case| written.salvage(&written.state, case).join("\n");

@@ -114,8 +114,10 @@ async fn commands_that_lose_a_ttl_warn() {
         (&format!("snapshot save {backup}"), false),
         (&format!("migrate export {backup} --data-dir={for_etcd}"), true),
         ("mv /dir/sub/a /6", true),
+        ("cp /plain/a /file/a --overwrite --dry-run", true),
         ("cas /file/a new --if-value=", true),
         ("cp /file/a /7", false),
+        ("export /file/ --rev=3", true),
     ] {
         assert_eq!(warns_of_ttl(&cluster, &line.split(' ').collect::<Vec<_>>()).await, warns, "{line}");
     }

@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout};
 use super::{comparison::DataCheck, copy::Copy};
 use crate::cmd::support::{
     error::{CliError, Kind, note},
+    keys::ttl,
     output,
     signals::Signals,
 };
@@ -123,6 +124,7 @@ async fn open_target(copy: &mut Copy, comparison: &mut DataCheck, clients_stoppe
     if !clients_stopped {
         refuse_locks(copy).await?;
     }
+    ttl::refuse_live_copy(copy.source.client()).await?;
     let revision = copy.source.revision().await?;
     copy.reach(revision).await?;
     comparison.reach(copy, revision).await?;

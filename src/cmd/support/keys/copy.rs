@@ -70,14 +70,17 @@ impl CopyArgs {
             return Err(if self.recursive { error } else { error.hint("For a directory, use --recursive.") });
         }
         let mut job = CopyJob { client, source, target, mode, overwrite: self.overwrite, done: 0 };
-        let mut plan = output.list();
+        let (mut plan, mut overwrites) = (output.list(), ttl::Overwrites::default());
         while let Some(batch) = job.next_batch(&mut names).await? {
             job.check_targets(&batch).await?;
+            for (_, target) in batch.iter().filter(|_| self.overwrite) {
+                overwrites.check(client, target).await?;
+            }
             for (kv, target) in batch.into_iter().filter(|_| self.dry_run) {
                 plan.push(row!["source" => Cell::Key(kv.key), "target" => Cell::Key(target)])?;
             }
         }
-        ttl::warn_of_copies(client, &range.key, &range.range_end).await?;
+        ttl::warn_of_copies(client, &range).await?;
         if self.dry_run {
             return plan.end();
         }

@@ -2,21 +2,21 @@
 
 use super::requests;
 use crate::cmd::support::{
-    client::{Client, Retry},
+    client::{Client, Retry, RpcError},
     error::{CliError, Kind, note},
     gotext::quote,
 };
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::RangeRequest,
-    storage::{ExpiringRequest, ExpiringResponse},
+    storage::{ExpiringRequest, ExpiringResponse, ListQuotasRequest},
 };
 use tonic::Code;
 
 /// Warns if a key in a range has a TTL, which its copy does not get. Returns whether there is no
 /// need to ask again: it has warned, or the server has no such TTLs.
-pub(crate) async fn warn_of_copies(client: &Client, key: &Bytes, range_end: &Bytes) -> Result<bool, CliError> {
-    let Some(ExpiringResponse { key, directory, .. }) = expiring(client, key, range_end).await? else { return Ok(true) };
+pub(crate) async fn warn_of_copies(client: &Client, range: &RangeRequest) -> Result<bool, CliError> {
+    let Some(ExpiringResponse { key, directory, .. }) = expiring(client, range).await? else { return Ok(true) };
     if key || directory {
         let owner = if key { "a key" } else { "a directory" };
         note(format_args!(
@@ -26,13 +26,45 @@ pub(crate) async fn warn_of_copies(client: &Client, key: &Bytes, range_end: &Byt
     Ok(key || directory)
 }
 
+/// Warns of the first key with a TTL that a command is going to overwrite.
+#[derive(Default)]
+pub(crate) struct Overwrites {
+    is_done: bool,
+}
+
+impl Overwrites {
+    pub(crate) async fn check(&mut self, client: &Client, key: &Bytes) -> Result<(), CliError> {
+        if self.is_done || !key.starts_with(b"/") {
+            return Ok(());
+        }
+        let reply = match expiring(client, &RangeRequest { key: key.clone(), ..RangeRequest::default() }).await {
+            // A user who may only write a key learns nothing about it.
+            Err(error) if error.code() == Code::PermissionDenied => None,
+            reply => reply?,
+        };
+        let ExpiringResponse { key: has_ttl, uses_v2, .. } = reply.unwrap_or_default();
+        if has_ttl {
+            note(format_args!("Warning: {} has a TTL of the HTTP keys API, which a new value removes", quote(key)));
+        }
+        self.is_done = has_ttl || !uses_v2;
+        Ok(())
+    }
+}
+
 /// Fails if a cluster has used the HTTP keys API. A watch shows neither its directories and TTLs, nor
 /// the revisions that change only those.
 pub(crate) async fn refuse_live_copy(client: &Client) -> Result<(), CliError> {
-    let reply = expiring(client, &"\0".into(), &"\0".into()).await?;
-    // Earlier builds have these TTLs as keys.
-    let as_keys = RangeRequest { count_only: true, ..requests::with_prefix(&"!v2/ttl/".into(), 0) };
-    if reply.is_some_and(|reply| reply.uses_v2) || requests::range(client, as_keys).await?.count > 0 {
+    let uses_v2 = match expiring(client, &requests::with_prefix(&Bytes::new(), 0)).await? {
+        Some(reply) => reply.uses_v2,
+        // Earlier builds have directories and TTLs as keys. Unlike etcd, they have prefix quotas.
+        None => {
+            let records = RangeRequest { count_only: true, ..requests::with_prefix(&"!v2/".into(), 0) };
+            let quotas =
+                client.call(Retry::Idempotent, ListQuotasRequest {}, async |to, request| to.storage().list_quotas(request).await);
+            requests::range(client, records).await?.count > 0 && if_implemented(Box::pin(quotas).await)?.is_some()
+        }
+    };
+    if uses_v2 {
         let text = "the source uses the HTTP keys API, whose directories and TTLs a live migration cannot copy";
         return Err(
             CliError::new(Kind::General, text).hint("Use `quorate snapshot save` and `snapshot restore`, which keep them")
@@ -41,25 +73,17 @@ pub(crate) async fn refuse_live_copy(client: &Client) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Runs `write`, which changes the value of a key. Warns if that has removed its TTL.
-pub(crate) async fn warn_of_write<T>(
-    client: &Client,
-    key: &Bytes,
-    write: impl Future<Output = Result<T, CliError>>,
-) -> Result<T, CliError> {
-    let had_ttl = key.starts_with(b"/") && expiring(client, key, &Bytes::new()).await?.is_some_and(|expiring| expiring.key);
-    let written = write.await?;
-    if had_ttl {
-        note(format_args!("Warning: {} had a TTL of the HTTP keys API, and does not expire any more", quote(key)));
-    }
-    Ok(written)
+/// Returns `None` if the server is etcd or an earlier build.
+async fn expiring(client: &Client, range: &RangeRequest) -> Result<Option<ExpiringResponse>, RpcError> {
+    let request = ExpiringRequest { key: range.key.clone(), range_end: range.range_end.clone(), revision: range.revision };
+    if_implemented(
+        Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.storage().expiring(request).await)).await,
+    )
 }
 
-async fn expiring(client: &Client, key: &Bytes, range_end: &Bytes) -> Result<Option<ExpiringResponse>, CliError> {
-    let request = ExpiringRequest { key: key.clone(), range_end: range_end.clone() };
-    match Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.storage().expiring(request).await)).await {
-        // etcd has no such TTLs.
+fn if_implemented<T>(reply: Result<T, RpcError>) -> Result<Option<T>, RpcError> {
+    match reply {
         Err(error) if error.code() == Code::Unimplemented => Ok(None),
-        reply => Ok(Some(reply?)),
+        reply => reply.map(Some),
     }
 }

@@ -130,10 +130,10 @@ impl Feed {
             return Ok(false);
         }
         // The keys of a revision often have the same directory. Its waits are notified once.
-        let mut last_directory = (0, Bytes::new());
+        let (mut last_main, mut last_directory) = (0, (0, Bytes::new()));
         tree.view.records(Revision::new(next, 0), |revision, _, record| {
             let key = key_in(record).unwrap_or_default();
-            if revision.sub == 0
+            if std::mem::replace(&mut last_main, revision.main) != revision.main
                 && let Some(write) = tree.write_at(revision.main)
             {
                 self.table.lock().notify_of_write(&write, revision.main);

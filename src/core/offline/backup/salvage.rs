@@ -69,7 +69,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
     let replayed = replay(from, &state, losses.is_empty());
     state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
     let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
-    state.commit(&mut |batch| add_bounds(state.read()?.as_ref(), batch, revision))?;
+    state.commit(&mut |batch| make_restorable(state.read()?.as_ref(), batch, &mut losses))?;
     if let Err(error) = replayed {
         // The remedy after the semicolon is this command.
         let reason = error.to_string().split("; ").take(1).collect::<String>();
@@ -96,7 +96,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
     })?;
     fs::set_permissions(&part, Permissions::from_mode(0o600)).and_then(|()| fs::rename(&part, path)).map_err(io_at(path))?;
     sync(folder)?;
-    Ok(Salvaged { revision, losses })
+    Ok(Salvaged { revision: StoredRevisions::read(disk.as_ref())?.current, losses })
 }
 
 /// The log replaces a lost commit, unless that commit was the last step of a copy.
@@ -136,15 +136,25 @@ fn mend_index(disk: &dyn DurableRead, batch: &mut dyn Batch, rows: &mut RowLosse
     Ok(())
 }
 
-/// Replaces two rows without which a restore would fail or go back in time, if they are lost: a record
-/// of the current revision, and the first row of the tree.
-fn add_bounds(disk: &dyn DurableRead, batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
+/// Makes up for lost rows without which a restore would fail, go back in time, or lock everybody out.
+fn make_restorable(disk: &dyn DurableRead, batch: &mut dyn Batch, losses: &mut Vec<String>) -> backend::Result<()> {
+    let StoredRevisions { current, compact, .. } = StoredRevisions::read(disk)?;
+    let tree_oldest = disk.get(Table::Tree, &table::TREE_OLDEST_ROW)?.and_then(|row| row.try_into().ok()).map(i64::from_le_bytes);
+    let tree_last = disk.last(Table::Tree)?.and_then(|(key, _)| table::from_revision_key(key)).map(|last| last.main);
+    let revision = tree_oldest.into_iter().chain(tree_last).fold(current, i64::max);
     let last = disk.last(Table::Record)?.and_then(|(key, _)| Revision::from_record_key(key));
-    if last.map_or(1, |(last, _)| last.main).max(StoredRevisions::read(disk)?.compact) < revision {
+    if last.map_or(1, |(last, _)| last.main).max(compact) < revision {
         add_empty_record(batch, revision)?;
     }
-    if disk.seek(Table::Tree, &table::TREE_OLDEST_ROW)?.is_some_and(|(key, _)| key != table::TREE_OLDEST_ROW) {
+    if tree_last.is_some() && tree_oldest.is_none() {
         batch.put(Table::Tree, &table::TREE_OLDEST_ROW, &revision.to_le_bytes())?;
+    }
+    if disk.get(Table::Meta, table::meta::AUTH_ENABLED)?.is_some() && disk.get(Table::User, b"root")?.is_none() {
+        batch.delete(Table::Meta, table::meta::AUTH_ENABLED)?;
+        losses.push(
+            "users: root is lost, so AUTHENTICATION IS DISABLED in the backup; add root and enable it before clients connect"
+                .into(),
+        );
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 
 use crate::server::handle::ServerHandle;
-use quorate_state::alarm::AlarmKind;
+use quorate_state::{alarm::AlarmKind, mvcc::KeptDeletes};
 use quorate_storage::backend::BackendError;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,10 +35,9 @@ pub(crate) fn quota_used(server: &ServerHandle) -> f64 {
 pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
     let store = server.state.store.clone();
     // The task is cancelled only when the member stops.
-    let estimate = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(0))?;
-    // The estimate is that of pages in use. Only a part of them may be charged.
+    let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(KeptDeletes::default()))?;
     let sizes = server.flush.disk_sizes();
-    let estimate = (estimate as f64 * sizes.charged as f64 / sizes.in_use.max(1) as f64) as usize;
+    let estimate = if sizes.charged < sizes.in_use { kept.in_etcd } else { kept.in_pages };
     Ok(estimate.min(server.limits.space_quota() as usize))
 }
 

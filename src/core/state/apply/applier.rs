@@ -15,7 +15,7 @@ use super::{
         membership::{FormatChange, Member, MemberChange, Operation, TREE_TABLE_FORMAT, quorum},
         mvcc::{RevisionChanges, View, WriteTxn, WriterDisk},
         refusal::Refusal,
-        tree::{TreeWrite, old_format, records::is_record},
+        tree::{TreeWrite, old_format},
     },
     command::{Command, Proposal, UnknownCommand},
     kv, migration,
@@ -147,7 +147,7 @@ impl Applier {
                 if let Some(changes) = &done.changes {
                     self.state.quotas.write().record(&self.state.store, changes)?;
                 }
-                self.copy_old_records(&proposal.command, done.changes.as_ref())?;
+                self.update_tree(&proposal.command, done.changes.as_ref())?;
                 done.id = proposal.id;
                 done.operation = Some(proposal.command.name());
                 done
@@ -335,18 +335,21 @@ impl Applier {
         Ok(Applied { read_bytes: reads.bytes(), changes: txn.end(), ..Applied::done(reply, Vec::new()) })
     }
 
-    /// Keeps the copy of the tree's records up to date, as long as they are keys.
-    fn copy_old_records(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
+    /// Updates the records of the tree after a command of the v3 API.
+    fn update_tree(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
         let (store, records) = (&self.state.store, &self.state.tree.records);
         match (command, changes) {
             (Command::Tree(_), _) => {}
             (Command::Migration(_), _) if !records.read().has_table() => {
                 *records.write() = old_format::load(&View::new(store.backend().state(), store.current_revision()))?;
             }
-            (_, Some(RevisionChanges { revision, changes }))
-                if changes.iter().any(|change| is_record(&change.key)) && !records.read().has_table() =>
-            {
-                old_format::follow(&mut records.write(), *revision, changes, &self.state.generation())?;
+            (_, Some(RevisionChanges { revision, changes })) => {
+                let mut records = records.write();
+                if !records.has_table() {
+                    old_format::follow(&mut records, *revision, changes, &self.state.generation())?;
+                } else if records.deadlines().next().is_some() {
+                    records.remove_ttls(*revision, changes, &self.state.generation());
+                }
             }
             _ => {}
         }
@@ -358,12 +361,15 @@ impl Applier {
         if !self.state.members.write().raise_format(change, &self.state.generation())? {
             return Ok(Applied::nothing());
         }
-        let mut changes = None;
+        let (mut changes, mut expiring) = (None, Vec::new());
         // A restored backup may have the table already.
         if change.format >= TREE_TABLE_FORMAT && !self.state.tree.records.read().has_table() {
             changes = tree::move_records(&self.state, WriteTxn::begin(&self.state.store, &mut self.disk))?;
+            let records = self.state.tree.records.read();
+            expiring
+                .extend(records.deadlines().map(|(_, path)| path).filter(|path| records.ttl_is_of_directory(path) == Some(true)));
         }
-        Ok(Applied { changes, ..Applied::done(Reply::Done, vec![Effect::FormatRaised { format: change.format }]) })
+        Ok(Applied { changes, ..Applied::done(Reply::Done, vec![Effect::FormatRaised { format: change.format, expiring }]) })
     }
 
     fn compact(&self, request: &CompactionRequest) -> Applied {

@@ -16,7 +16,10 @@ use super::{
 use crate::{
     mvcc::{MvccStore, View},
     prefix_quota::PrefixQuotaChange,
-    tree::{Records, Tree, old_format},
+    tree::{
+        Records, Tree, old_format,
+        records::{EXPIRY, Record},
+    },
 };
 use quorate_storage::{
     backend::{self, Backend, BackendError, Durable, Table, table::TREE_OLDEST_ROW},
@@ -65,6 +68,9 @@ impl Extensions {
         if self.tree.is_empty() && self.is_from_etcd && !old_format::keys(&view())?.is_empty() {
             self.tree.push((TREE_OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
         }
+        // etcd has ignored the TTLs, and its clients may rely on the keys now.
+        let is_ttl = |row: &[u8]| Record::decode(row).is_ok_and(|record| record.name.starts_with(EXPIRY));
+        self.tree.retain(|(key, row)| !self.is_from_etcd || *key == TREE_OLDEST_ROW || !is_ttl(row));
         store.commit(&mut |batch| self.tree.iter().try_for_each(|(key, value)| batch.put(Table::Tree, key, value)))?;
         let records = Tree::load(Arc::clone(&keys))?.records.into_inner();
         for quota in self.quotas {

@@ -37,7 +37,7 @@ pub use range::{RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_rang
 pub(crate) use received::ReceivedRecord;
 pub use record::{decode_record, key_in, value_of};
 pub use scan::Scan;
-pub use store::{MvccStore, RevisionRefusal, StoredRevisions};
+pub use store::{KeptDeletes, MvccStore, RevisionRefusal, StoredRevisions};
 pub use usage::{middle_key, usage_by_prefix};
 pub use view::{Found, View};
 pub use write_txn::{WriteTxn, WriterDisk};

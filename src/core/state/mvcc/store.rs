@@ -16,7 +16,7 @@ use super::{
 };
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{Backend, BackendError, Durable, DurableRead, Result, Table, table::meta},
+    backend::{Backend, BackendError, Durable, DurableRead, Result, Table, etcd_record_bytes, table::meta},
     revision::Revision,
 };
 
@@ -47,7 +47,7 @@ pub struct MvccStore {
     /// current one waits for this lock, and reads the current one again.
     between: Mutex<()>,
     /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
-    kept_deletes: Mutex<(i64, usize)>,
+    kept_deletes: Mutex<(i64, KeptDeletes)>,
     key_count: Mutex<KeyCount>,
 }
 
@@ -62,7 +62,7 @@ impl MvccStore {
             compact,
             between: Mutex::default(),
             key_count: Mutex::default(),
-            kept_deletes: Mutex::new((NEVER_COMPACTED, 0)),
+            kept_deletes: Mutex::new((NEVER_COMPACTED, KeptDeletes::default())),
         })
     }
 
@@ -217,13 +217,16 @@ impl MvccStore {
 
     /// Returns approximately how many bytes on disk the deletes of the compact revision take. Only
     /// a later compaction removes them.
-    pub fn bytes_of_kept_deletes(&self) -> Result<usize> {
+    pub fn bytes_of_kept_deletes(&self) -> Result<KeptDeletes> {
         let mut known = self.kept_deletes.lock();
         let compact = self.compact_revision();
         if known.0 != compact {
-            let mut bytes = 0;
-            View::new(self.backend.state(), compact).records(Revision::new(compact, 0), |_, tombstone, record| {
-                bytes += if tombstone { KEPT_DELETE_BYTES + 3 * record.len() } else { 0 };
+            let mut bytes = KeptDeletes::default();
+            View::new(self.backend.state(), compact).records(Revision::new(compact, 0), |revision, tombstone, record| {
+                if tombstone {
+                    bytes.in_pages += KEPT_DELETE_BYTES + 3 * record.len();
+                    bytes.in_etcd += etcd_record_bytes(revision.record_key(true).as_ref(), record) as usize;
+                }
                 Ok(true)
             })?;
             *known = (compact, bytes);
@@ -259,6 +262,13 @@ impl MvccStore {
         let found = view.newest(&Bytes::copy_from_slice(key))?.filter(|found| !found.version.tombstone);
         found.map(|found| view.record(&found)).transpose()
     }
+}
+
+/// The bytes of the deletes at the compact revision, in both measures of the space quota.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct KeptDeletes {
+    pub in_pages: usize,
+    pub in_etcd: usize,
 }
 
 /// The revisions that are stored on disk.

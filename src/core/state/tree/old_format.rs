@@ -10,7 +10,8 @@ use prost::Message;
 
 use super::{
     Records,
-    records::{EXPIRY, Expiry, LAST_WRITE, PREFIX, Record, is_record},
+    path::concat,
+    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, PREFIX, Record, is_record},
 };
 use crate::{
     key_range::KeyRange,
@@ -56,15 +57,17 @@ pub(crate) fn keys(view: &View) -> Result<Vec<(Bytes, Found)>> {
 
 /// Returns the record of a key for the table, or `None` if it is not needed.
 ///
-/// The tree writes a file and its time of expiry in one revision. A time that a v3 client has added
-/// later is dropped, because that client may have had no permission for the file.
+/// A time of expiry is needed only while its node exists. The tree writes that of a file in the
+/// revision of the file; any other was forged by a v3 client. For a directory that cannot be told.
 pub(crate) fn converted(view: &View, found: &Found) -> Result<Option<Record>> {
     let record = record_of(&view.record(found)?, found.revision)?;
     let Some(path) = record.name.strip_prefix(EXPIRY) else { return Ok((record.name != LAST_WRITE).then_some(record)) };
     let Ok(Expiry { modified, .. }) = Expiry::decode(&record.value[..]) else { return Ok(None) };
-    let file = view.newest(&Bytes::copy_from_slice(path))?.filter(|file| !file.version.tombstone);
-    let is_forged = modified != found.revision.main && file.is_some_and(|file| file.revision.main == modified);
-    Ok((!is_forged).then_some(record))
+    let version = |key| view.newest(&key).map(|found| found.filter(|found| !found.version.tombstone));
+    let is_of_file =
+        version(Bytes::copy_from_slice(path))?.is_some_and(|file| [file.revision.main, found.revision.main] == [modified; 2]);
+    let is_of_directory = version(concat(DIRECTORY, path))?.is_some_and(|directory| directory.version.create == modified);
+    Ok((is_of_file || is_of_directory).then_some(record))
 }
 
 fn record_of(stored: &[u8], revision: Revision) -> Result<Record> {

@@ -15,6 +15,7 @@ use super::{
     path,
     records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, Record},
 };
+use crate::mvcc::Change;
 use quorate_storage::{
     backend::{
         BackendError, Generation, Result, Row, Table,
@@ -77,9 +78,9 @@ impl Records {
         self.has_table
     }
 
-    /// Whether the table has any version of a record.
+    /// Whether there is any version of a record.
     pub fn is_used(&self) -> bool {
-        self.has_table && !self.versions.is_empty()
+        !self.versions.is_empty()
     }
 
     /// The oldest main revision that can be read.
@@ -109,6 +110,24 @@ impl Records {
     /// Returns the nodes that expire, as times and paths, the earliest first.
     pub fn deadlines(&self) -> impl Iterator<Item = (u64, Bytes)> {
         self.deadlines.iter().map(|(at_millis, name)| (*at_millis, name.slice(EXPIRY.len()..)))
+    }
+
+    /// Whether the TTL at this path exists and is that of a directory (`true`) or of a file.
+    pub(crate) fn ttl_is_of_directory(&self, path: &[u8]) -> Option<bool> {
+        let expiry = Expiry::decode(&self.get(&path::concat(EXPIRY, path), i64::MAX)?.1.value[..]).ok()?;
+        Some(
+            self.get(&path::concat(DIRECTORY, path), i64::MAX).is_some_and(|(_, directory)| directory.created == expiry.modified),
+        )
+    }
+
+    /// Deletes the TTLs of the files that a v3 command has changed at revision `main`. They have no
+    /// effect any more, so readers may already see that revision.
+    pub(crate) fn remove_ttls(&mut self, main: i64, changes: &[Change], out: &Generation) {
+        for change in changes {
+            if self.ttl_is_of_directory(&change.key) == Some(false) {
+                self.add(main, &Record { name: path::concat(EXPIRY, &change.key), ..Record::default() }, out);
+            }
+        }
     }
 
     /// Adds a version at main revision `main`, which no reader may see yet.

@@ -126,6 +126,10 @@ fn random_command(mut draw: impl FnMut(usize) -> usize, revision: i64) -> Comman
     }
 }
 
+fn count_ttls(node: &Node) -> usize {
+    usize::from(node.expires_millis.is_some()) + node.children.iter().map(count_ttls).sum::<usize>()
+}
+
 #[test]
 fn both_formats_give_the_same_replies_listings_and_events() {
     for seed in 0..60_u32 {
@@ -145,7 +149,11 @@ fn both_formats_give_the_same_replies_listings_and_events() {
                 old.apply(write(Action::Advance, "", false, None)).unwrap();
             }
             let command = random_command(&mut draw, old.revision());
-            assert_eq!(old.apply(command.clone()), new.apply(command), "seed {seed}, step {step}");
+            let (before, reply) = (new.revision(), new.apply(command.clone()));
+            // Only the old format keeps the TTLs of replaced files, and uses up a revision for their expiry.
+            if new.revision() > before || !matches!(&command, Command::Tree(write) if write.action() == Action::Expire) {
+                assert_eq!(old.apply(command), reply, "seed {seed}, step {step}");
+            }
             match draw(20) {
                 0 => new.reinstall(),
                 1 => new.flush(),
@@ -158,6 +166,8 @@ fn both_formats_give_the_same_replies_listings_and_events() {
                 assert_eq!(old.event(revision), new.event(revision), "seed {seed}, step {step}");
             }
         }
+        let deadlines = new.state.tree.records.read().deadlines().count();
+        assert_eq!(deadlines, count_ttls(&new.listing()), "seed {seed}: no TTL outlives its node");
         assert!(old_format::keys(&new.view()).unwrap().is_empty());
         let quota = new.state.quotas.read().iter().next().unwrap().clone();
         let mut counted = PrefixQuotaChange::count(quota.clone(), &new.view()).unwrap();
@@ -176,6 +186,7 @@ fn keys_with_the_names_of_records_are_no_records() {
     world.apply(forged.clone()).unwrap();
     world.apply(put("!v2/other", "kept")).unwrap();
     assert_eq!(world.state.tree.records.read().deadlines().count(), 1, "members of earlier builds see it too");
+    world.apply(put("!v2/ttl/future", expiry(world.revision() + 5))).unwrap();
 
     world.raise_format();
     assert!(!world.state.forges_record(&forged));

@@ -24,11 +24,10 @@ mod write;
 
 use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
-use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls, types::Bytes as Raw};
+use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
-pub use self::estimate::SizeEstimate;
 use self::{
     environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
     packing::Packing,
@@ -36,6 +35,7 @@ use self::{
     removal::GradualRemoval,
     write::LmdbBatch,
 };
+pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes};
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE},
@@ -91,18 +91,13 @@ impl Lmdb {
         let env = open_env(path, &place, flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
-        let exists =
-            |name| env.open_database::<Raw, Raw>(&txn, Some(name)).map(|tree| tree.is_some()).map_err(fault(&place, "open"));
-        let is_uncounted = exists(Table::Record.name())? && !exists(ETCD_SIZE_TREE)?;
         let mut open = |name| env.create_database(&mut txn, Some(name)).map(Some).map_err(fault(&place, "open"));
         let trees = Table::ALL.into_iter().map(|table| open(table.name())).collect::<Result<_>>()?;
         let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
+        let lmdb = Self::new(env.clone(), trees, others, place.clone())?;
+        // The file of an earlier build is counted now. It stays unchanged if a record is damaged.
+        lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
         txn.commit().map_err(fault(&place, "open"))?;
-        let lmdb = Self::new(env, trees, others, place)?;
-        if is_uncounted {
-            // The first commit counts the records, so that the space quota is right from the start.
-            lmdb.commit(&mut |_| Ok(()))?;
-        }
         Ok(lmdb)
     }
 
@@ -248,14 +243,10 @@ impl Durable for Lmdb {
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
         let deleted = self.environment.write(|txn| {
-            let file = &self.environment.file;
-            let before = file.counted_etcd_size(txn)?;
-            let mut batch = LmdbBatch::new(txn, file)?;
+            let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
             fill(&mut batch)?;
-            let (deleted, after) = (batch.deleted_records, before.saturating_add_signed(batch.etcd_bytes));
-            if file.etcd_size(txn)? != Some(after) {
-                file.set_etcd_size(txn, after)?;
-            }
+            let (deleted, etcd_bytes) = (batch.deleted_records, batch.etcd_bytes);
+            self.environment.file.change_etcd_size(txn, etcd_bytes)?;
             Ok(deleted)
         })?;
         self.packing.lock().deleted += deleted;

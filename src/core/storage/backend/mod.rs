@@ -34,7 +34,7 @@ pub use copy::StoreCopy;
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, Result};
-pub use lmdb::{Lmdb, SizeEstimate};
+pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
 pub use long::{LongIndex, Pin};
 pub use overlay::{Generation, IndexKey, OverlayVersion};
 pub use pages::salvage::{RowLosses, salvage_rows};

@@ -1,7 +1,7 @@
 //! The size that the records of this file would have in etcd, for the space quota.
 //!
 //! etcd keeps its index in memory, and we keep it in the file. Data that fitted into etcd's quota
-//! must fit into the same quota here. So each commit updates the sum of [`record_bytes`].
+//! must fit into the same quota here. So each commit updates the sum of [`etcd_record_bytes`].
 //!
 //! The sum has its own tree. It is no table, so snapshots do not carry it: each file counts the
 //! records that it gets.
@@ -18,57 +18,65 @@ use super::{
 const KEY: &[u8] = b"records";
 /// The header of an element in a leaf of bbolt. Source: bbolt 1.4, `internal/common/page.go`.
 const ELEMENT_BYTES: u64 = 16;
-/// Two elements below this size fit into the part of a page that etcd fills.
-const SMALL_ELEMENT_BYTES: u64 = 1800;
+/// Pages with elements below this size are never filled above nine tenths. With larger ones they may be.
+const SMALL_ELEMENT_BYTES: u64 = 400;
+/// The smallest lease in etcd's file: the header, the id as the key, and the id and TTL as the value.
+const LEASE_BYTES: u64 = ELEMENT_BYTES + 8 + 4;
 
-/// Returns the least space that a record takes in etcd's file. `stored` may be compressed.
+/// Estimates the space of a record in etcd's file, rather too low than too high. `stored` may be compressed.
 ///
 /// etcd fills its pages to nine tenths. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
-pub(super) fn record_bytes(key: &[u8], stored: &[u8]) -> u64 {
+pub fn etcd_record_bytes(key: &[u8], stored: &[u8]) -> u64 {
     let bytes = ELEMENT_BYTES + (key.len() + unpacked_len(stored)) as u64;
     if bytes < SMALL_ELEMENT_BYTES { bytes * 10 / 9 } else { bytes }
 }
 
-/// Like [`record_bytes`], for a row with its checksum.
+/// Like [`etcd_record_bytes`], for a row with its checksum.
 pub(super) fn row_bytes(key: &[u8], row: &[u8]) -> u64 {
-    record_bytes(key, &row[..row.len().saturating_sub(CHECKSUM_BYTES)])
+    etcd_record_bytes(key, &row[..row.len().saturating_sub(CHECKSUM_BYTES)])
 }
 
 impl OpenFile {
     /// Returns the sum. `None` in a file of an earlier build, and if its row is damaged.
-    pub(super) fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
+    fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
         let row = self.etcd_size.map(|tree| tree.get(txn, KEY)).transpose().map_err(fault(&self.place, "read"))?.flatten();
         Ok(row.and_then(|row| Some(u64::from_le_bytes(*row.first_chunk()?)).filter(|bytes| *row == encode(*bytes))))
     }
 
-    /// Returns the sum. If it is missing, this reads all records.
-    pub(super) fn counted_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
-        if let Some(bytes) = self.etcd_size(txn)? {
-            return Ok(bytes);
-        }
+    /// Updates the sum after the records of `txn` have changed by `added` bytes. If the sum is missing,
+    /// this reads all records.
+    pub(super) fn change_etcd_size(&self, txn: &mut RwTxn<'_>, added: i64) -> Result<()> {
+        let bytes = match self.etcd_size(txn)? {
+            Some(_) if added == 0 => return Ok(()),
+            Some(before) => before.saturating_add_signed(added),
+            None => self.count_etcd_size(txn)?,
+        };
+        let tree = self.etcd_size.expect("a writable file has every tree");
+        tree.put(txn, KEY, &encode(bytes)).map_err(fault(&self.place, "write"))
+    }
+
+    fn count_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
         let mut bytes = 0;
         for tree in self.trees_of(txn, Table::Record)?.into_iter().flatten() {
             for row in tree.iter(txn).map_err(fault(&self.place, "read"))? {
                 let (key, row) = row.map_err(fault(&self.place, "read"))?;
-                bytes += record_bytes(key, checked(Table::Record, key, row)?);
+                bytes += etcd_record_bytes(key, checked(Table::Record, key, row)?);
             }
         }
         Ok(bytes)
     }
 
-    pub(super) fn set_etcd_size(&self, txn: &mut RwTxn<'_>, bytes: u64) -> Result<()> {
-        let tree = self.etcd_size.expect("a writable file has every tree");
-        tree.put(txn, KEY, &encode(bytes)).map_err(fault(&self.place, "write"))
-    }
-
-    /// Returns the size of the records in etcd, plus the pages of the tables that etcd has too.
+    /// Returns the size of the records and leases in etcd, plus our pages of the other tables.
     pub(super) fn size_in_etcd(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
         let Some(mut bytes) = self.etcd_size(txn)? else { return Ok(None) };
-        let is_counted =
-            |table: &Table| !matches!(table, Table::Record | Table::Index | Table::Long | Table::Attach | Table::Dictionary);
-        for tree in Table::ALL.into_iter().filter(is_counted).filter_map(|table| self.trees[table as usize]) {
+        for (table, tree) in Table::ALL.into_iter().filter_map(|table| Some((table, self.trees[table as usize]?))) {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
-            bytes += ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64;
+            bytes += match table {
+                // The records are counted above. etcd has the rest in memory, or not at all.
+                Table::Record | Table::Index | Table::Long | Table::Attach | Table::Dictionary | Table::Token => 0,
+                Table::Lease => size.entries as u64 * LEASE_BYTES,
+                _ => ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64,
+            };
         }
         Ok(Some(bytes))
     }

@@ -5,7 +5,7 @@ use heed::{PutFlags, RwTxn};
 use super::{
     super::{Batch, Result, Table},
     environment::{OpenFile, Tree, fault},
-    etcd_size::{record_bytes, row_bytes},
+    etcd_size::{etcd_record_bytes, row_bytes},
     records::RecordTrees,
     rows::checksum,
 };
@@ -34,7 +34,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
     /// Moves the first record of the back to the front. The batch must not be used for other writes.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         self.write(self.records.front, Table::Record, key, value, PutFlags::APPEND)?;
-        self.records.back.delete(self.txn, key).map(drop).map_err(fault(&self.file.place, "write"))
+        self.delete(Table::Record, key)
     }
 
     /// Takes a record out of `etcd_bytes`, before it is replaced or deleted.
@@ -56,7 +56,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
     fn write(&mut self, tree: Tree, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
         if table == Table::Record {
-            self.etcd_bytes += record_bytes(key, value).cast_signed();
+            self.etcd_bytes += etcd_record_bytes(key, value).cast_signed();
         }
         self.row.clear();
         self.row.extend_from_slice(value);

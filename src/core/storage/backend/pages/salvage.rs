@@ -16,8 +16,8 @@ use super::{
         lmdb::rows::{CHECKSUM_BYTES, checksum},
         table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
     },
-    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Walk, check_leaf, damage, free_pages, newest, number,
-    read_at, short,
+    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Tree, Walk, check_leaf, damage, free_pages, newest,
+    number, read_at, short,
 };
 
 const LEAVES_PER_COMMIT: usize = 4096;
@@ -179,9 +179,12 @@ impl Source {
         let is_free = |page: u64| free.as_ref().is_some_and(|free| free.get(page as usize) == Some(&true));
         // If a link leads to a free page, the link or the list is wrong. Neither is trusted then.
         let mut has_conflict = is_free(meta.trees.root);
-        let trees = self.walk().tables(&meta.trees).ok().filter(|_| !has_conflict);
+        // A tree has rows exactly if it has a root. An empty one has the highest number as its root.
+        let is_possible = |(_, tree): &(String, Tree)| tree.root >= 2 && (tree.root == u64::MAX) == (tree.rows == 0);
+        let trees = self.walk().tables(&meta.trees).ok().filter(|trees| !has_conflict && trees.iter().all(is_possible));
         let (mut recorded, mut linked, mut open) = (Counts::default(), HashMap::new(), Vec::new());
         for (name, tree) in trees.iter().flatten().filter(|(name, _)| name != ETCD_SIZE_TREE) {
+            // The only other tree is the second one of the records.
             let table = Table::from_name(name).unwrap_or(Table::Record);
             recorded[table as usize] = recorded[table as usize].saturating_add(tree.rows);
             open.push((tree.root, table));
@@ -221,9 +224,15 @@ impl Source {
             let bytes = self.page(page);
             let listed: BTreeSet<_> = Page::read(&bytes, page, short(&bytes, 10) as u16).iter().flat_map(nodes).collect();
             let end = if !listed.is_empty() && check_leaf(&bytes).is_ok() { 0 } else { bytes.len() };
-            let others = (PAGE_HEAD..end).step_by(2).filter(|at| !listed.contains(at)).map(|at| (at, Origin::Doubtful));
-            let places = listed.iter().map(|at| (*at, origin)).chain(others);
-            let rows: Vec<_> = places.filter_map(|(at, origin)| Some((origin, self.row(&bytes[at..])?))).collect();
+            let places: BTreeSet<_> = (PAGE_HEAD..end).step_by(2).chain(listed.iter().copied()).collect();
+            let (mut rows, mut row_end) = (Vec::new(), 0);
+            // A client's value may look like a row, so nothing is searched inside of a valid row.
+            for at in places {
+                let Some(row) = (at >= row_end).then(|| self.row(&bytes[at..])).flatten() else { continue };
+                let is_in_leaf = short(&bytes[at..], 4) as u16 & BIG_VALUE == 0;
+                row_end = at + ROW_HEAD + row.1.len() + if is_in_leaf { row.2.len() } else { 0 };
+                rows.push((if listed.contains(&at) { origin } else { Origin::Doubtful }, row));
+            }
             // A change in the first byte of a key can give it the checksum of another table. So the
             // majority decides to which table the leaf belongs. The link outweighs a single row.
             let owner = Table::ALL.into_iter().max_by_key(|table| {
