@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    finding::{Finding, Verdict},
+    finding::{Finding, Severity, Verdict},
     links,
     measure::Facts,
 };
@@ -21,7 +21,9 @@ const SKEW_WARNING: f64 = 1.0;
 
 pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     let (links, cuts) = links(members);
-    let mut findings = vec![quorum(view, &cuts).of("quorum", None)];
+    let unchecked = "This holds only if the links work, which was not checked.";
+    let mut findings = vec![quorum(view, &cuts).note_if(links.severity == Severity::Note, unchecked).of("quorum", None)];
+    findings.extend(different_timeouts(members));
     findings.extend(view.members.iter().filter_map(|member| unhealthy_member(view, member)));
     if !members.is_empty() {
         let checks = [
@@ -116,11 +118,29 @@ fn links(members: &[Facts]) -> (Verdict, Vec<[u64; 2]>) {
 
 fn versions(members: &[Facts]) -> Verdict {
     let versions: BTreeSet<_> = members.iter().map(|member| &member.status.version).collect();
+    // All builds of Quorate report the same version.
+    let format = |member: &Facts| member.metrics.value("quorate_known_format").unwrap_or(0.0);
+    let newest = members.iter().map(format).fold(0.0, f64::max);
+    if let Some(old) = members.iter().find(|member| member.is_quorate() && format(member) < newest) {
+        return Verdict::ok(format!("{} runs an earlier build", old.name))
+            .warning_if(true, "Finish the upgrade, one member at a time.");
+    }
     if versions.len() == 1 {
         return Verdict::ok(format!("all run {}", members[0].status.version));
     }
     let each: Vec<_> = members.iter().map(|member| format!("{} runs {}", member.name, member.status.version)).collect();
     Verdict::ok(each.join(", ")).warning_if(true, "Finish the upgrade, one member at a time.")
+}
+
+/// A voter refuses to vote until its own election timeout has passed. So a long one delays each election.
+fn different_timeouts(members: &[Facts]) -> Option<Finding> {
+    let voters = members.iter().filter(|member| !member.other_voters.is_empty());
+    let timeouts = voters.filter_map(|member| Some((member.metrics.value("quorate_election_timeout_seconds")?, &member.name)));
+    let (shortest, (longest, name)) =
+        (timeouts.clone().min_by(|a, b| a.0.total_cmp(&b.0))?.0, timeouts.max_by(|a, b| a.0.total_cmp(&b.0))?);
+    let verdict = Verdict::ok(format!("an election timeout of {longest} s, but another voter has {shortest} s"))
+        .warning_if(true, "Give all members the same --heartbeat-interval and --election-timeout.");
+    (longest > 2.0 * shortest).then(|| verdict.of("timeouts", Some(name)))
 }
 
 /// Counts the entries that were committed before the measurements, and are not applied after them.
@@ -153,8 +173,14 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
         return Verdict::ok(format!("the data differs at revision {}: {}", hashes[0].1.hash_revision, each.join(", ")))
             .critical_if(true, "Save a snapshot of each member. Then replace the one that differs from the majority.");
     }
+    if let Some((name, Err(error))) =
+        answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("DataLoss")))
+    {
+        return Verdict::ok(format!("{name}: {error}"))
+            .critical_if(true, "Its data is damaged. Run `quorate member repair NAME`.");
+    }
     if let Some(failure) = answers.into_iter().find_map(|(name, hash)| Some(format!("{name}: {}", hash.as_ref().err()?))) {
-        return Verdict::unknown(&failure, "Run again later, as a user with the role root.");
+        return Verdict::unknown(&failure, "Run again when all voters are healthy, as a user with the role root.");
     }
     match hashes[..] {
         [] => Verdict::unknown("no voter was asked", "Run without --skip-hash."),
@@ -168,7 +194,17 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
 fn alarms(view: &View) -> Verdict {
     let alarms = overview::alarms(view);
     let each: Vec<_> = alarms.iter().map(|(kind, member)| format!("{kind} of member {member}")).collect();
+    // `migrate live` raises both alarms under an id that no member has.
+    let is_freeze = |(kind, id): &(String, String)| {
+        kind == "CORRUPT"
+            && alarms.contains(&("NOSPACE".to_owned(), id.clone()))
+            && view.members.iter().all(|member| member.title() != *id)
+    };
     Verdict::ok(if each.is_empty() { "none".to_owned() } else { each.join(", ") })
+        .critical_if(
+            alarms.iter().any(is_freeze),
+            "`quorate migrate live` has frozen this cluster. Do not disarm the alarms; see its --status and --abort.",
+        )
         .critical_if(
             alarms.iter().any(|(kind, _)| kind == "CORRUPT"),
             "Run `quorate member repair NAME`. With etcd, replace the member, then run `quorate alarm disarm`.",

@@ -52,7 +52,7 @@ fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
         (size, "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.")
     };
     let (share, limit) = if quota > 0.0 { (counted / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
-    let free = metrics.value("quorate_disk_available_bytes").filter(|free| *free >= 0.0);
+    let free = metrics.value("quorate_state_disk_available_bytes").filter(|free| *free >= 0.0);
     let usable = metrics.value("quorate_disk_usable_bytes");
     let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
     let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))

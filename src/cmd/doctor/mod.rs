@@ -50,9 +50,13 @@ impl Args {
         let output = context.output()?;
         output.check_rows()?;
         let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-        let findings = match settled_view(&mut StatusCollector::new(&context)?).await {
-            Ok(view) => {
+        let mut collector = StatusCollector::new(&context)?;
+        let findings = match settled_view(&mut collector).await {
+            Ok(mut view) => {
                 let members = self.measure(&context, &view).await?;
+                if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
+                    add_new_failures(&mut view, settled_view(&mut collector).await);
+                }
                 diagnose(view, &members)
             }
             Err(error) => {
@@ -94,6 +98,20 @@ async fn settled_view(collector: &mut StatusCollector) -> Result<View, CliError>
     let view = overview::view(collector).await?;
     let is_settled = view.members.iter().all(|member| member.status().is_none() || view.is_healthy(member));
     if is_settled { Ok(view) } else { overview::view(collector).await }
+}
+
+/// Marks the members that have failed since `view` was taken. The others keep their earlier status,
+/// from which their lag is counted.
+fn add_new_failures(view: &mut View, later: Result<View, CliError>) {
+    for member in &mut view.members {
+        let problem = match &later {
+            Ok(later) => later.get(member.id).and_then(|now| later.problem(now)),
+            Err(error) => Some(error.to_string()),
+        };
+        if let (Answer::Status(status), Some(problem)) = (&mut member.answer, problem) {
+            status.read_error = Some(problem);
+        }
+    }
 }
 
 fn diagnose(mut view: View, members: &[Facts]) -> Vec<Finding> {

@@ -202,7 +202,7 @@ fn differences_between_members_are_found() {
 fn scarce_resources_are_found() {
     assert_eq!(problems(|member| member.status.db_size = 850_000_000), [("space", Warning)]);
     assert_eq!(with_metric("quorate_disk_usable_bytes 1000"), [("space", Critical)]);
-    assert_eq!(with_metric("quorate_disk_available_bytes 200000000\nquorate_disk_usable_bytes 130000000"), []);
+    assert_eq!(with_metric("quorate_state_disk_available_bytes 200000000\nquorate_disk_usable_bytes 130000000"), []);
     assert_eq!(with_metric("process_open_fds 9900"), [("files", Critical)]);
     assert_eq!(with_metric("process_max_fds 1024"), [("files", Note)]);
     assert_eq!(problems(|member| member.certificates = vec![("a".into(), 1e9), ("b".into(), 1e6)]), [("certificates", Warning)]);
@@ -236,4 +236,38 @@ fn missing_facts_are_not_reported_as_success() {
     members[1].metrics.0.clear();
     disconnect(&mut members[2], 2);
     assert_eq!(problems_of(&members)[0], ("links", Note));
+}
+
+#[test]
+fn voters_with_another_build_or_a_longer_timeout_are_named() {
+    let with = |lines| {
+        let mut members = quorate(3);
+        set(&mut members[2], lines);
+        problems_of(&members)
+    };
+    assert_eq!(with("quorate_known_format 3"), [("versions", Warning)]);
+    assert_eq!(with("quorate_election_timeout_seconds 30"), [("timeouts", Warning)]);
+    assert_eq!(with("quorate_election_timeout_seconds 1.5"), []);
+}
+
+#[test]
+fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
+    assert_eq!(problems(|member| member.hash = Some(Err("code = DataLoss desc = damaged row".into()))), [("hashes", Critical)]);
+    let members = etcd(3);
+    let (mut first, mut later) = (view(&members), view(&members));
+    let Answer::Status(status) = &mut later.members[2].answer else { unreachable!() };
+    status.read_error = Some("stopped".into());
+    super::add_new_failures(&mut first, Ok(later));
+    assert_eq!(not_ok(&diagnose(first, &members)), [("quorum", Warning), ("member", Warning)]);
+}
+
+#[test]
+fn freeze_of_a_migration_must_not_be_disarmed() {
+    let remedy = |id| {
+        let mut members = etcd(3);
+        members[0].status.errors = ["NOSPACE", "CORRUPT"].map(|kind| format!("memberID:{id} alarm:{kind} ")).into();
+        diagnose(view(&members), &members).into_iter().find(|finding| finding.check == "alarms").unwrap().verdict.remedy.unwrap()
+    };
+    assert!(remedy(77).contains("Do not disarm"));
+    assert!(remedy(2).contains("member repair"));
 }

@@ -224,7 +224,14 @@ impl DataDir {
 
     /// Measures the disks of the state and of the log, and returns the one with less usable space.
     pub fn disk_space(&self) -> Option<DiskSpace> {
-        [&self.state(), &self.log].into_iter().filter_map(|path| DiskSpace::of(path)).min_by_key(|disk| disk.usable(0))
+        // No file can be created in a directory that was removed.
+        let measure = |path: &PathBuf| if path.exists() { DiskSpace::of(path) } else { Some(DiskSpace { free: 0, total: 0 }) };
+        [&self.state(), &self.log].into_iter().filter_map(measure).min_by_key(|disk| disk.usable(0))
+    }
+
+    /// Measures the disk of the state.
+    pub fn state_disk_space(&self) -> Option<DiskSpace> {
+        DiskSpace::of(&self.state())
     }
 
     /// The error for a directory that was used but has no identity.

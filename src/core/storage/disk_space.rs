@@ -5,6 +5,8 @@ use std::path::Path;
 /// The reserve is the size of the disk divided by this number, up to [`RESERVE_BYTES_MAX`].
 const RESERVE_PART: u64 = 6;
 const RESERVE_BYTES_MAX: u64 = 256 << 20;
+/// With fewer free inodes a disk counts as full, because the log needs new files.
+const INODES_MIN: u64 = 8;
 
 /// The free and the total size of a file system, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -17,7 +19,9 @@ impl DiskSpace {
     /// Measures the file system that holds `path`. `None` if it does not report its size.
     pub fn of(path: &Path) -> Option<Self> {
         let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
-        Some(Self { free: disk.f_bavail.saturating_mul(disk.f_frsize), total: disk.f_blocks.saturating_mul(disk.f_frsize) })
+        let has_inodes = disk.f_files == 0 || disk.f_favail >= INODES_MIN;
+        let free = if has_inodes { disk.f_bavail.saturating_mul(disk.f_frsize) } else { 0 };
+        Some(Self { free, total: disk.f_blocks.saturating_mul(disk.f_frsize) })
     }
 
     /// Returns the bytes that new data may take, with `reusable` bytes of unused pages in the state

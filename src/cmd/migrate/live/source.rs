@@ -9,7 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_proto::{
     etcdserverpb::{
         AlarmRequest, AlarmType, AuthRoleListRequest, AuthStatusRequest, AuthUserListRequest, LeaseLeasesRequest,
-        LeaseTimeToLiveRequest, RangeRequest, StatusRequest, WatchCreateRequest, alarm_request::AlarmAction,
+        LeaseTimeToLiveRequest, MemberListRequest, RangeRequest, StatusRequest, WatchCreateRequest, alarm_request::AlarmAction,
     },
     migration::Lease,
 };
@@ -140,7 +140,14 @@ impl Source {
         if !["3.3.", "3.4.", "3.5."].iter().any(|old| status.version.starts_with(old)) {
             return Ok(None);
         }
-        for endpoint in &self.context.global.endpoints {
+        // Each member has its own `--enable-v2`.
+        let mut endpoints = self.context.global.endpoints.clone();
+        let members =
+            self.ask(MemberListRequest::default(), async |to, request| to.cluster().member_list(request).await).await?.members;
+        if endpoints.len() < members.len() {
+            endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
+        }
+        for endpoint in &endpoints {
             let connector = self.client.connector(endpoint).map_err(|error| CliError::new(Kind::General, error))?;
             match fetch_page(&connector, "/v2/keys/", self.context.global.command_timeout).await {
                 Ok(_) => return Ok(Some(format!("{endpoint} serves a v2 store, which is neither copied nor frozen"))),

@@ -48,6 +48,8 @@ impl HttpHandler for HttpRouter {
             let reaches_data = request.headers().contains_key(UPGRADE) || JsonGateway::serves(request.uri().path());
             !reaches_data || self.origins.allow(request.headers())
         };
+        // A cached response of the keys API must not be readable by any web page.
+        let is_private = keys.is_some() && origin.is_none();
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
@@ -64,7 +66,9 @@ impl HttpHandler for HttpRouter {
                 _ => self.endpoints.answer(&request.map(drop)).await,
             }
         };
-        self.origins.add_headers(origin, response.headers_mut());
+        if !is_private {
+            self.origins.add_headers(origin, response.headers_mut());
+        }
         response
     }
 }

@@ -90,7 +90,7 @@ impl Defragmentation {
 }
 
 fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<(), DefragmentError> {
-    match files.disk_space().map(|disk| disk.usable(0)) {
+    match files.state_disk_space().map(|disk| disk.usable(0)) {
         Some(usable) if usable < needed => Err(DefragmentError::NoSpace { needed, usable }),
         _ => Ok(()),
     }

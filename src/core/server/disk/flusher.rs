@@ -301,7 +301,7 @@ impl Flusher {
     fn pack(&self) -> Result<bool> {
         let (durable, until) = (Arc::clone(&self.backend.state().durable), self.clock.now() + FLUSH_INTERVAL);
         // A step needs new pages before it frees the old ones.
-        let free = || self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
+        let free = || self.files.state_disk_space().map_or(u64::MAX, |disk| disk.free);
         let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize).min(DEFRAGMENT_STEP_BYTES);
         while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
             if !self.woken.is_empty() || self.clock.now() >= until {

@@ -7,6 +7,7 @@ use prometheus::{
     Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
     TextEncoder, exponential_buckets,
 };
+use quorate_storage::disk_space::DiskSpace;
 
 use super::{
     activity::Activity,
@@ -121,6 +122,8 @@ metrics! {
     snapshot_apply_in_progress: IntGauge("etcd_server_snapshot_apply_in_progress_total"), "Whether a received snapshot is being installed, 1 or 0";
     quota_backend_bytes: IntGauge("etcd_server_quota_backend_bytes"), "Quota in force, in bytes";
     quota_used: IntGauge("quorate_quota_used_percent"), "Part of the quota that is in use";
+    state_disk_available: IntGauge("quorate_state_disk_available_bytes"), "Free space on the disk of the data; -1 if unknown";
+    known_format: IntGauge("quorate_known_format"), "The newest format of the cluster that this build knows";
     disk_usable: IntGauge("quorate_disk_usable_bytes"), "Bytes that new data may take on the disk";
     scrub_passes: IntCounter("quorate_scrub_passes_total"), "Complete checks of all checksums in the state and the raft log";
     apply_duration: HistogramVec("etcd_server_apply_duration_seconds", ["version", "op", "success"], exp(0.0001, 2.0, 20)), "Time to apply a request";
@@ -211,8 +214,9 @@ impl Metrics {
     /// Returns the current metrics as Prometheus text.
     pub fn render(&self) -> String {
         let _one_at_a_time = self.rendering.lock();
-        let disks = self.directories.get().into_iter().flatten().filter_map(|path| rustix::fs::statvfs(path).ok());
-        self.disk_available.set(disks.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) as i64).min().unwrap_or(-1));
+        let disks = self.directories.get().into_iter().flatten().map(|path| Some(DiskSpace::of(path)?.free as i64));
+        self.state_disk_available.set(disks.clone().next().flatten().unwrap_or(-1));
+        self.disk_available.set(disks.flatten().min().unwrap_or(-1));
         let mut families = self.registry.gather();
         families.extend(process_metrics());
         families.sort_by(|a, b| a.get_name().cmp(b.get_name()));
@@ -225,7 +229,7 @@ impl Metrics {
     pub(crate) fn set_settings(&self, config: &ServerConfig) {
         self.heartbeat_interval.set(config.heartbeat_interval.as_secs_f64());
         self.election_timeout.set(config.election_timeout.as_secs_f64());
-        self.directories.get_or_init(|| config.wal_dir.iter().chain([&config.data_dir]).cloned().collect());
+        self.directories.get_or_init(|| [&config.data_dir].into_iter().chain(&config.wal_dir).cloned().collect());
     }
 
     /// Sets the label with the member's ID.
@@ -256,6 +260,7 @@ impl Metrics {
     /// Sets initial values that are not zero, and creates series that dashboards expect.
     fn seed(&self) {
         self.compact_revision.set(-1);
+        self.known_format.set(quorate_state::membership::FORMAT.into());
         self.server_version.with_label_values(&[crate::limits::SERVER_VERSION]).set(1);
         for api in ["watch", "lease-keepalive"] {
             for direction in ["send", "receive"] {

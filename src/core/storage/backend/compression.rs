@@ -32,6 +32,8 @@ const SAMPLE_BYTES: usize = 8 * 1024;
 const TRAINING_BYTES: usize = 1024 * 1024;
 /// Each training makes sampling rarer, down to one in this many records.
 const SAMPLE_INTERVAL_MAX: usize = 1021;
+/// A dictionary without content. zstd accepts any eight bytes.
+const BLANK_DICTIONARY: [u8; 8] = [0; 8];
 /// With fewer samples, nothing can be learned.
 const SAMPLES_MIN: usize = 8;
 
@@ -112,6 +114,13 @@ impl Compressor {
 
     /// Collects samples. Returns the new encoder if they lead to a better dictionary.
     fn learn(&mut self, record: &[u8]) -> Option<&Encoder> {
+        if self.newest.is_none() && record.len() > SAMPLE_BYTES {
+            // A large record needs no training, and must not wait for the samples of its neighbours.
+            let mut blank = Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?;
+            if blank.pack(record).is_some() {
+                return Some(self.newest.insert(blank));
+            }
+        }
         self.passed += 1;
         if self.passed >= self.sample_interval {
             let sample = sample_of(record);
@@ -216,8 +225,9 @@ impl SpreadSamples {
         let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
         let trained = (samples.len() >= SAMPLES_MIN).then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()).flatten();
         // If nothing can be learned, large records must still be compressed, or the copy would be
-        // many times as large as its source. zstd accepts any eight bytes as a dictionary.
-        Encoder::new(self.number, trained.unwrap_or_else(|| vec![0; 8])).map_err(|_| damaged_dictionary(&[self.number]))
+        // many times as large as its source.
+        Encoder::new(self.number, trained.unwrap_or_else(|| BLANK_DICTIONARY.to_vec()))
+            .map_err(|_| damaged_dictionary(&[self.number]))
     }
 }
 
@@ -329,6 +339,13 @@ mod tests {
                 record.clone()
             })
             .collect()
+    }
+
+    #[test]
+    fn large_record_is_compressed_among_many_random_ones() {
+        let mut records = records(1, 1);
+        records.push(vec![10; 100_000]);
+        assert!(write(&mut Compressor::default(), &MemoryStore::default(), 0, &records) < 10_000);
     }
 
     /// Appends the records, checks that they read back, and returns the stored size of the last one.
