@@ -168,7 +168,9 @@ fn distant_members_need_only_the_advised_timeouts() {
     set(&mut members[2], &link(1, 0.305));
     members[2].commits = vec![0.62];
     assert_eq!(problems_of(&members), [("network", Note), ("timeouts", Warning)]);
-    set(&mut members[2], "quorate_heartbeat_interval_seconds 0.3\nquorate_election_timeout_seconds 3");
+    for member in &mut members {
+        set(member, "quorate_heartbeat_interval_seconds 0.3\nquorate_election_timeout_seconds 3");
+    }
     assert_eq!(problems_of(&members), [("network", Note), ("timeouts", Note)]);
     members[2].commits = vec![1.2];
     assert_eq!(problems_of(&members), [("network", Warning), ("timeouts", Note)]);
@@ -235,7 +237,7 @@ fn missing_facts_are_not_reported_as_success() {
     let mut members = etcd(3);
     members[1].metrics.0.clear();
     disconnect(&mut members[2], 2);
-    assert_eq!(problems_of(&members)[0], ("links", Note));
+    assert_eq!(problems_of(&members)[..2], [("quorum", Note), ("links", Note)]);
 }
 
 #[test]

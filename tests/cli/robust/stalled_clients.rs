@@ -66,6 +66,8 @@ async fn unread_responses_use_bounded_memory() {
     for i in 0..KEYS {
         put(&mut c, format!("{i:02}"), vec![b'x'; (ANSWER_BYTES as usize) / KEYS]).await;
     }
+    // This waits for the flush of these keys, which needs memory too.
+    crate::common::storage::compact_all(&mut c).await;
     assert_eq!(range_all(&mut c).await.unwrap().kvs.len(), KEYS);
     let baseline = member.anonymous_bytes();
 

@@ -49,7 +49,7 @@ impl HttpHandler for HttpRouter {
             !reaches_data || self.origins.allow(request.headers())
         };
         // A cached response of the keys API must not be readable by any web page.
-        let is_private = keys.is_some() && origin.is_none();
+        let is_private = keys.is_some() && origin.is_none() && request.method() != Method::OPTIONS;
         let mut response = if request.method() == Method::OPTIONS {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))

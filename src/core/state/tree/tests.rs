@@ -117,11 +117,12 @@ fn compact(revision: i64) -> Command {
 
 fn random_command(mut draw: impl FnMut(usize) -> usize, revision: i64) -> Command {
     let path: String = (0..=draw(3)).map(|_| ["/a", "/a-", "/b"][draw(3)]).collect();
-    let actions = [Action::Set, Action::Set, Action::Create, Action::Update, Action::Delete, Action::Expire];
+    let actions = [Action::Set, Action::Set, Action::Create, Action::Update, Action::Delete];
     match draw(12) {
         0 => put(&path, "v3"),
         1 => Command::DeleteRange(DeleteRangeRequest { key: path.into(), ..DeleteRangeRequest::default() }),
         2 if draw(4) == 0 => compact(revision - draw(4) as i64),
+        3 => write(Action::Expire, &path, false, Some(5)),
         _ => write(actions[draw(actions.len())], &path, draw(3) == 0, [None, Some(5)][draw(2)]),
     }
 }
