@@ -51,3 +51,4 @@ mod server;
 mod watch;
 
 pub use api::json_gateway::openapi::document as openapi_document;
+pub use listener::http2::{AnyAuthority, CANCELLED_CALLS_MAX};

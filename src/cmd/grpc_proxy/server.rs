@@ -18,6 +18,7 @@ use quorate_core::security::tls::{
     ServerTls, Socket, Stream,
     accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
+use quorate_core::{AnyAuthority, CANCELLED_CALLS_MAX};
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,10 +59,11 @@ impl Port {
         http.http2()
             .timer(TokioTimer::new())
             .max_concurrent_streams(Some(flags.max_concurrent_streams).filter(|limit| *limit > 0))
+            .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
             .keep_alive_interval(pings.then_some(flags.grpc_keepalive_interval))
             .keep_alive_timeout(flags.grpc_keepalive_timeout);
         let service = service_fn(move |request| self.answer(request));
-        http.serve_connection(TokioIo::new(stream), service).await.map_err(|error| anyhow!(error))
+        http.serve_connection(TokioIo::new(AnyAuthority::new(stream)), service).await.map_err(|error| anyhow!(error))
     }
 
     async fn open(&self, socket: Socket) -> anyhow::Result<Stream> {

@@ -50,6 +50,7 @@ use super::{
     connection_info::{AfterUpgrade, ConnectionInfo},
     connections::CloseReason,
     http::HttpHandler,
+    http2::{AnyAuthority, CANCELLED_CALLS_MAX, HEADER_BYTES_MAX, PREFACE},
     requests::{RequestHandler, Serves},
     socket::{ClientStream, NewCalls},
 };
@@ -64,8 +65,6 @@ use crate::{
 pub(crate) use super::bind::Listener;
 pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 
-/// The first bytes of an HTTP/2 connection.
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Timeout for the first bytes of a connection, and for the header of each HTTP/1 request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after a failed accept. The usual cause is a lack of file descriptors, so an immediate
@@ -83,8 +82,6 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
 const MESSAGE_BYTES_MIN: u32 = 7;
 /// Response bytes that are buffered for a slow client, for each request.
 const SEND_BUFFER_BYTES: usize = 1024 * 1024;
-/// Limit for the header fields of a request.
-const HEADER_BYTES_MAX: u32 = 64 * 1024;
 
 const _: () = assert!(STREAM_WINDOW_BYTES <= CONNECTION_WINDOW_BYTES);
 // h2 closes a connection that has too many small frames unread: it adds up `256 - size` of each and
@@ -287,7 +284,7 @@ async fn handle_requests<G, GB, H>(
     H: HttpHandler,
 {
     let (handler, new_calls) = (Arc::new(handler), NewCalls::default());
-    let io = TokioIo::new(ClientStream::new(first, stream, new_calls.clone()));
+    let io = ClientStream::new(first, stream, new_calls.clone());
     let shared_handler = Arc::clone(&handler);
     let service = service_fn(move |request| Arc::clone(&shared_handler).handle(request, new_calls.clone()));
     let (limits, remote) = (&handler.limits, &*handler.connection.address);
@@ -295,7 +292,7 @@ async fn handle_requests<G, GB, H>(
         Protocol::Http1 => {
             let mut builder = http1::Builder::new();
             builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(HEADER_BYTES_MAX as usize);
-            let connection = builder.serve_connection(io, service).with_upgrades();
+            let connection = builder.serve_connection(TokioIo::new(io), service).with_upgrades();
             let close = &mut close_requested;
             let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
             match handler.connection.after_upgrade.take() {
@@ -316,11 +313,12 @@ async fn handle_requests<G, GB, H>(
                 .max_concurrent_streams(limits.streams_max)
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
                 .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+                .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
                 .max_send_buf_size(SEND_BUFFER_BYTES)
                 .max_header_list_size(HEADER_BYTES_MAX)
                 .keep_alive_interval(limits.ping_interval)
                 .keep_alive_timeout(limits.ping_timeout);
-            let connection = builder.serve_connection(io, service);
+            let connection = builder.serve_connection(TokioIo::new(AnyAuthority::new(io)), service);
             run_until_closed(pin!(connection), stop, &mut close_requested, |connection| connection.graceful_shutdown()).await
         }
     };

@@ -3,6 +3,7 @@
 //! ```text
 //! limits       wait for a free slot
 //! accept       accept, TLS handshake, detect HTTP/1 or HTTP/2
+//! http2        replace an `:authority` that the library would refuse
 //! requests     count each request and its response
 //!   ├─ gRPC    api::grpc::router
 //!   └─ other   host_whitelist, then api::http::router
@@ -31,6 +32,7 @@ pub(crate) mod connections;
 pub(crate) mod grpc_timeout;
 mod host_whitelist;
 pub(crate) mod http;
+pub(crate) mod http2;
 pub(crate) mod limits;
 pub(crate) mod origins;
 mod rejections;

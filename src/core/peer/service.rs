@@ -79,6 +79,7 @@ pub(crate) async fn serve(
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES_MAX)
         .max_concurrent_streams(CONCURRENT_CALLS_MAX)
+        .http2_max_pending_accept_reset_streams(Some(CONCURRENT_CALLS_MAX as usize))
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL_SERVER))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
         .serve_with_incoming_shutdown(service, Incoming::new(listeners, limits)?, stopped(stopping));

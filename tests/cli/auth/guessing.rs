@@ -37,8 +37,8 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
     }
     let mut attacker = attacker.clone();
     timeout(DEADLINE, async {
-        loop {
-            let request = AuthenticateRequest { name: "alice".into(), password: "another guess".into() };
+        for number in 0.. {
+            let request = AuthenticateRequest { name: "alice".into(), password: format!("another guess {number}") };
             if refused(attacker.auth.authenticate(request).await) == "etcdserver: too many requests" {
                 break;
             }

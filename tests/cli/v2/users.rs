@@ -105,8 +105,9 @@ async fn guessing_is_limited_and_writes_are_audited() {
     let cluster = auth::cluster(1, &[&format!("--audit-log={}", log.path().display())], &GRANTS).await;
     let [_, alice] = root_and_alice(&cluster);
     alice.put("/single", "value=secret").await;
-    let guesser = alice.with_login("alice", "wrong");
-    let guess = async || futures_util::future::join_all((0..20).map(|_| guesser.ask("GET", "/single", ""))).await;
+    let guess_once =
+        async || alice.with_login("alice", &format!("wrong {}", rand::random::<u64>())).ask("GET", "/single", "").await;
+    let guess = async || futures_util::future::join_all((0..20).map(|_| guess_once())).await;
     wait_until("guesses are limited", async || guess().await.iter().any(|(status, _)| *status == 429)).await;
     assert_eq!(alice.ask("PUT", "/single", "prevValue=other").await.0, 412);
     assert_eq!(alice.ask("PUT", "/last", "").await.0, 401);

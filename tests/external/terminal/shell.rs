@@ -94,3 +94,14 @@ async fn sigterm_restores_the_terminal() {
     terminal.expect("code 130").await;
     assert_eq!(terminal.exit_code().await, Some(0));
 }
+
+#[tokio::test]
+async fn lines_that_arrive_together_all_run() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    terminal.press("put a 1\rput b 2\rput c 3\r").await;
+    for _ in 0..3 {
+        terminal.expect("OK").await;
+    }
+    assert_eq!(run(&cluster, "quorate get c --print-value-only").await, "3\n");
+}

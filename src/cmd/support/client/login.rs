@@ -26,8 +26,9 @@ use crate::cmd::support::{
 const TOKEN: &str = "token";
 /// Errors after which the same request may succeed with a new token.
 /// Source: etcd 3.7, `client/v3/retry_interceptor.go`.
-const REFRESH: [&str; 3] =
-    ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old", "etcdserver: user name is empty"];
+const REFRESH: [&str; 3] = ["etcdserver: invalid auth token", OLD_REVISION, "etcdserver: user name is empty"];
+/// Users or roles have changed while the request was on its way. It had no effect.
+const OLD_REVISION: &str = "etcdserver: revision of auth store is old";
 
 /// Further such errors if no token was sent: the server has taken the user from the client's
 /// certificate.
@@ -89,6 +90,12 @@ impl Login {
         Ok(answer.header.map(|header| header.cluster_id))
     }
 
+    /// Whether the request was refused only because users or roles have changed meanwhile. That never
+    /// ends for a token from the command line.
+    pub(crate) fn was_overtaken(&self, status: &Status) -> bool {
+        status.message() == OLD_REVISION && (self.user.is_some() || self.token.read().is_none())
+    }
+
     /// Whether a new token may help after this refusal.
     pub(crate) fn can_refresh_token(&self, status: &Status) -> bool {
         let text = status.message();
@@ -124,6 +131,14 @@ impl Interceptor for Login {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn users_of_certificates_repeat_after_a_change_of_roles() {
+        let (login, old) = (Login::default(), Status::invalid_argument(OLD_REVISION));
+        assert!(login.was_overtaken(&old));
+        *login.token.write() = Some("token".parse().unwrap());
+        assert!(!login.was_overtaken(&old));
+    }
 
     #[test]
     fn users_log_in_after_authentication_was_enabled() {

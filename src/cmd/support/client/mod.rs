@@ -249,8 +249,9 @@ impl Client {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) && is_timeout(&status) {
                 return Err(self.deadline_error());
             }
-            if logins < LOGINS_MAX && self.login.can_refresh_token(&status) {
-                logins += 1;
+            let was_overtaken = self.login.was_overtaken(&status);
+            if attempt < ATTEMPTS_MAX && (was_overtaken || logins < LOGINS_MAX && self.login.can_refresh_token(&status)) {
+                logins += u32::from(!was_overtaken);
                 self.debug(|| format!("logging in again after: {}", rpc_error::text(&status)));
                 self.reconnect(&rpc_error::text(&status));
                 continue;

@@ -43,15 +43,17 @@ use quorate_storage::{
     bbolt::{BboltError, digest::DigestWriter, measure, write},
 };
 
-/// Backups that are sent at a time. Further requests are refused.
+/// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
 const SNAPSHOTS_MAX: usize = 4;
+const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
 /// Bytes of the file in one message. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/maintenance.go`.
 const BLOB_BYTES: usize = 32 * 1024;
 /// Messages that may wait for a slow client.
 const BLOBS_AHEAD: usize = 16;
-/// How long the queue of messages may stay full.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the queue of messages may stay full. A pause that does harm ends earlier, by the check of
+/// the space quota.
+const STALL_TIMEOUT: Duration = Duration::from_mins(10);
 /// How often the size of the disk file is checked.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether the flush is complete.
@@ -64,10 +66,10 @@ pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, St
 /// before.
 ///
 /// # Errors
-/// If too many backups are being sent, or the state cannot be flushed in time.
+/// If it waits too long for other backups, or the state cannot be flushed in time.
 pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
-    let slot = SLOTS.try_acquire().map_err(|_| {
+    let slot = tokio::time::timeout(QUEUE_TIMEOUT, SLOTS.acquire()).await.ok().and_then(Result::ok).ok_or_else(|| {
         Status::resource_exhausted(format!("quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"))
     })?;
     let disk = flushed_state(server).await?;

@@ -5,7 +5,8 @@
 //!
 //! - **Few threads.** Half as many threads as there are CPUs compute hashes.
 //!   [`HashSlots`] shares them fairly between the sources of logins.
-//! - **Limited failures.** See [`FailedLogins`].
+//! - **Limited failures.** See [`FailedLogins`]. A source that repeats a wrong password uses up no
+//!   further attempt, so instances with an old password do not lock out those with the new one.
 //! - **Known passwords.** After a successful login, a keyed digest of the password is kept in
 //!   memory, and later logins take microseconds. The key is random and never written down. An entry
 //!   is valid only for the stored hash that it was verified against, so changing the password or
@@ -17,7 +18,12 @@
 //! Unknown users cost one hash too, so response times do not reveal which users exist.
 //! The simulator replaces bcrypt and the threads through [`Hashing`].
 
-use std::{collections::HashMap, hint::black_box, sync::Arc, thread};
+use std::{
+    collections::{HashMap, HashSet},
+    hint::black_box,
+    sync::Arc,
+    thread,
+};
 
 use aws_lc_rs::{
     hmac::{self, HMAC_SHA256, Key},
@@ -36,6 +42,8 @@ use crate::clock::Clock;
 
 /// Limit for known passwords, one per user. When it is reached, an arbitrary one is forgotten.
 const KNOWN_MAX: usize = 10_000;
+/// Limit for remembered wrong passwords. When it is reached, all are forgotten.
+const WRONG_MAX: usize = 50_000;
 /// bcrypt uses only this many bytes. A new password that is longer is refused; the rest of a longer
 /// login password is ignored. Source: `golang.org/x/crypto/bcrypt`, which etcd uses.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -75,9 +83,10 @@ pub struct Passwords {
     hashing: Arc<dyn Hashing>,
     slots: HashSlots,
     failed_logins: FailedLogins,
-    /// The key of the digests in `known`.
+    /// The key of the digests in `known` and `wrong`.
     key: Key,
     known: Mutex<HashMap<String, KnownPassword>>,
+    wrong: Mutex<HashSet<[u8; 16]>>,
 }
 
 /// A way to compute the hashes of passwords. A server uses bcrypt.
@@ -112,6 +121,7 @@ impl Passwords {
             failed_logins: FailedLogins::default(),
             key: Key::generate(HMAC_SHA256, &SystemRandom::new()).expect("the system gives random bytes"),
             known: Mutex::default(),
+            wrong: Mutex::default(),
         }
     }
 
@@ -154,6 +164,10 @@ impl Passwords {
         if is_known() {
             return Ok(true);
         }
+        let guess = self.digest_of_guess(login_key, password, claimed.as_ref());
+        if self.wrong.lock().contains(&guess) {
+            return Ok(false);
+        }
         if !self.failed_logins.allow(login_key, clock.now()) {
             return Err(PasswordError::Busy);
         }
@@ -161,7 +175,15 @@ impl Passwords {
         let is_right = self.compute(slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?;
         match claimed {
             Some(claimed) if is_right => self.remember(claimed, password),
-            _ => self.failed_logins.add(login_key, clock.now()),
+            _ => {
+                let mut wrong = self.wrong.lock();
+                if wrong.len() >= WRONG_MAX {
+                    wrong.clear();
+                }
+                if wrong.insert(guess) {
+                    self.failed_logins.add(login_key, clock.now());
+                }
+            }
         }
         Ok(is_right)
     }
@@ -190,6 +212,12 @@ impl Passwords {
         let tag = entry.password;
         drop(known);
         hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok()
+    }
+
+    /// Returns a keyed digest of a login and the stored hash, so that it changes with the user's password.
+    fn digest_of_guess(&self, login_key: &LoginKey, password: &LoginPassword, claimed: Option<&StoredUser>) -> [u8; 16] {
+        let guess = format!("{login_key:?} {:?} {:?}", password.0, claimed.map(|claimed| &claimed.hash));
+        *hmac::sign(&self.key, guess.as_bytes()).as_ref().first_chunk().expect("SHA-256 has 32 bytes")
     }
 
     fn remember(&self, claimed: StoredUser, password: &LoginPassword) {

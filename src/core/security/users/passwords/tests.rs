@@ -186,10 +186,20 @@ fn abandoned_logins_leave_the_queue() {
 }
 
 #[test]
+fn repeated_wrong_password_uses_up_one_attempt() {
+    let fixture = Fixture::new();
+    for _ in 0..30 {
+        assert_eq!(fixture.run(fixture.log_in(HERE, "u", "old", "new")).0, Ok(false));
+    }
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "new", "new")).0, Ok(true));
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "old", "old")).0, Ok(true), "the password was changed back");
+}
+
+#[test]
 fn guesses_are_refused_after_ten_failures() {
     let fixture = Fixture::new();
-    for _ in 0..10 {
-        assert_eq!(fixture.run(fixture.log_in(HERE, "u", "guess", "secret")).0, Ok(false));
+    for guess in 0..10 {
+        assert_eq!(fixture.run(fixture.log_in(HERE, "u", &guess.to_string(), "secret")).0, Ok(false));
     }
     assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")).0, Err(PasswordError::Busy));
     assert_eq!(fixture.run(fixture.log_in(ELSEWHERE, "u", "secret", "secret")).0, Ok(true));

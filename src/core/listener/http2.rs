@@ -1,0 +1,286 @@
+//! What the client port and the gRPC proxy share to serve every HTTP/2 client that etcd serves.
+//!
+//! etcd ignores the field `:authority`, and real clients fill it with lists of addresses or paths of
+//! sockets. The `h2` library resets such calls, and has no setting for it. So [`AnyAuthority`] decodes
+//! the first request of a connection:
+//!
+//! - If the library accepts its authority, all bytes of the connection pass unchanged.
+//! - Otherwise the headers of each request are decoded and encoded again, with the authority
+//!   `invalid`. Headers are compressed with a shared table, so none can be left as they are.
+
+use std::{
+    io::{self, IoSlice},
+    pin::{Pin, pin},
+    task::{Context, Poll, Waker, ready},
+};
+
+use bytes::{Buf, Bytes, BytesMut};
+use futures_util::StreamExt;
+use h2::{
+    Codec,
+    frame::{DEFAULT_MAX_FRAME_SIZE, Frame, HEADER_LEN, Headers, Kind, Pseudo},
+};
+use http::{Method, Uri, uri::Authority};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
+
+/// The first bytes of an HTTP/2 connection.
+pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+/// Limit for the header fields of a request.
+pub(super) const HEADER_BYTES_MAX: u32 = 64 * 1024;
+/// Calls that a client may cancel before the server has begun them; then its connection is closed.
+/// With the library's 20, a short pause of the server was enough for that.
+pub const CANCELLED_CALLS_MAX: usize = 10_000;
+/// Bytes that are read at a time while frames are examined.
+const READ_BYTES: usize = 8 * 1024;
+
+/// A client's connection in which each request has an authority that `h2` accepts. HTTP/1 passes unchanged.
+pub struct AnyAuthority<IO> {
+    io: IO,
+    /// `None` as soon as it is known that nothing needs to change.
+    rewriter: Option<Box<Rewriter>>,
+    /// Bytes for the server.
+    output: BytesMut,
+}
+
+impl<IO> AnyAuthority<IO> {
+    /// Wraps a connection from which nothing was read yet.
+    pub fn new(io: IO) -> Self {
+        Self { io, rewriter: Some(Box::default()), output: BytesMut::new() }
+    }
+}
+
+#[derive(Default)]
+struct Rewriter {
+    input: BytesMut,
+    has_preface: bool,
+    /// The frames of the headers that are being received.
+    block: BytesMut,
+    /// Created for the first headers, so that a connection without requests needs no buffers.
+    codec: Option<Codec<Buffers, Bytes>>,
+    /// Whether headers were changed, so that the server's table differs from the client's.
+    is_needed: bool,
+}
+
+impl Rewriter {
+    /// Moves the complete frames of the input to `output`. Returns false if the rest can pass unchanged.
+    fn run(&mut self, output: &mut BytesMut) -> io::Result<bool> {
+        if !self.has_preface {
+            if !self.input.starts_with(PREFACE) {
+                return Ok(PREFACE.starts_with(&self.input));
+            }
+            output.extend_from_slice(&self.input.split_to(PREFACE.len()));
+            self.has_preface = true;
+        }
+        while let Some(&[high, middle, low, kind, ..]) = self.input.first_chunk::<HEADER_LEN>() {
+            let length = u32::from_be_bytes([0, high, middle, low]);
+            if length > DEFAULT_MAX_FRAME_SIZE {
+                return self.give_up();
+            }
+            if self.input.len() < HEADER_LEN + length as usize {
+                break;
+            }
+            let frame = self.input.split_to(HEADER_LEN + length as usize);
+            if Kind::new(kind) != Kind::Headers && self.block.is_empty() {
+                output.extend_from_slice(&frame);
+            } else if !self.add_to_block(&frame, output)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Adds a frame of headers, and writes the headers when they are complete. The codec limits the
+    /// number of these frames.
+    fn add_to_block(&mut self, frame: &[u8], output: &mut BytesMut) -> io::Result<bool> {
+        let codec = self.codec.get_or_insert_with(|| {
+            let mut codec = Codec::new(Buffers::default());
+            codec.set_max_recv_header_list_size(HEADER_BYTES_MAX as usize);
+            codec
+        });
+        self.block.extend_from_slice(frame);
+        codec.get_mut().input.extend_from_slice(frame);
+        // The codec works on memory, so nothing needs to wake it.
+        let cx = &mut Context::from_waker(Waker::noop());
+        let headers = match codec.poll_next_unpin(cx) {
+            Poll::Pending => return Ok(true),
+            Poll::Ready(Some(Ok(Frame::Headers(headers)))) if !headers.is_over_size() => headers,
+            Poll::Ready(_) => return self.give_up(),
+        };
+        let (stream, is_last) = (headers.stream_id(), headers.is_end_stream());
+        let (mut pseudo, fields) = headers.into_parts();
+        if pseudo.authority.as_deref().is_some_and(|authority| authority.parse::<Authority>().is_err()) {
+            pseudo.authority = Pseudo::request(Method::GET, Uri::from_static("http://invalid"), None).authority;
+            self.is_needed = true;
+        }
+        if !self.is_needed {
+            return Ok(false);
+        }
+        let mut headers = Headers::new(stream, pseudo, fields);
+        if is_last {
+            headers.set_end_stream();
+        }
+        codec.buffer(headers.into()).map_err(io::Error::other)?;
+        assert!(codec.flush(cx)?.is_ready(), "memory takes every write");
+        output.extend_from_slice(&codec.get_mut().output.split());
+        self.block.clear();
+        Ok(true)
+    }
+
+    /// Leaves an invalid frame to the server, if it can still decode the client's headers.
+    fn give_up(&self) -> io::Result<bool> {
+        if self.is_needed {
+            Err(io::Error::new(io::ErrorKind::InvalidData, "invalid or too large HTTP/2 frame"))
+        } else {
+            Ok(false)
+        }
+    }
+}
+
+impl<IO: AsyncRead + Unpin> AsyncRead for AnyAuthority<IO> {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { io, rewriter: slot, output } = &mut *self;
+        while output.is_empty() {
+            let Some(rewriter) = slot else { return Pin::new(io).poll_read(cx, buffer) };
+            rewriter.input.reserve(READ_BYTES);
+            if ready!(pin!(io.read_buf(&mut rewriter.input)).poll(cx))? == 0 {
+                return Poll::Ready(Ok(()));
+            }
+            if !rewriter.run(output)? {
+                output.extend_from_slice(&rewriter.block);
+                output.extend_from_slice(&rewriter.input);
+                *slot = None;
+            }
+        }
+        take(output, buffer);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<IO: AsyncWrite + Unpin> AsyncWrite for AnyAuthority<IO> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(cx, data)
+    }
+
+    fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write_vectored(cx, data)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.io.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}
+
+/// Moves as many bytes as fit. An emptied buffer is freed.
+fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
+    let length = bytes.len().min(buffer.remaining());
+    buffer.put_slice(&bytes[..length]);
+    bytes.advance(length);
+    if bytes.is_empty() {
+        *bytes = BytesMut::new();
+    }
+}
+
+/// What the codec reads and writes, in place of a connection.
+#[derive(Default)]
+struct Buffers {
+    input: BytesMut,
+    output: BytesMut,
+}
+
+impl AsyncRead for Buffers {
+    fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if self.input.is_empty() {
+            return Poll::Pending;
+        }
+        take(&mut self.input, buffer);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Buffers {
+    fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        self.output.extend_from_slice(data);
+        Poll::Ready(Ok(data.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    const END_STREAM: u8 = 1;
+    const END_HEADERS: u8 = 4;
+
+    fn frame(kind: Kind, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+        [&(payload.len() as u32).to_be_bytes()[1..], &[kind as u8, flags], &stream.to_be_bytes(), payload].concat()
+    }
+
+    /// Returns a connection with two requests. The first one has its headers in two frames, and adds
+    /// its authority to the table. The second one refers to that.
+    fn connection(authority: &str) -> Vec<u8> {
+        let first = [b"\x83\x86\x84\x41", &[authority.len() as u8][..], authority.as_bytes()].concat();
+        let frames = [
+            frame(Kind::Settings, 0, 0, &[]),
+            frame(Kind::Headers, 0, 1, &first[..6]),
+            frame(Kind::Continuation, END_HEADERS, 1, &first[6..]),
+            frame(Kind::Data, END_STREAM, 1, b"body"),
+            frame(Kind::Headers, END_HEADERS | END_STREAM, 3, b"\x82\x86\x84\xbe"),
+        ];
+        [PREFACE, &frames.concat()].concat()
+    }
+
+    /// Returns what the server gets if the bytes arrive in two parts.
+    fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
+        let (mut read, parts) = (Vec::new(), AsyncReadExt::chain(&bytes[..split], &bytes[split..]));
+        AnyAuthority::new(parts).read_to_end(&mut read).now_or_never().unwrap().map(|_| read)
+    }
+
+    #[test]
+    fn valid_connections_pass_unchanged() {
+        for bytes in [connection("localhost:2379"), b"PUT /v2/keys/a HTTP/1.1\r\n\r\n".to_vec()] {
+            (0..bytes.len()).for_each(|split| assert_eq!(received(&bytes, split).unwrap(), bytes));
+        }
+    }
+
+    #[test]
+    fn other_authorities_are_replaced_in_every_request() {
+        for authority in ["#initially=[127.0.0.1:2379]", "a:2379,b:2379", "run%2Fetcd.sock"] {
+            let bytes = connection(authority);
+            for split in 0..bytes.len() {
+                let input = received(&bytes, split).unwrap()[PREFACE.len()..].into();
+                let mut codec = Codec::<_, Bytes>::new(Buffers { input, ..Buffers::default() });
+                let frames = std::iter::from_fn(|| codec.next().now_or_never()).map(|frame| match frame.unwrap().unwrap() {
+                    Frame::Headers(headers) => {
+                        format!("{} {}", headers.is_end_stream(), &*headers.into_parts().0.authority.unwrap())
+                    }
+                    Frame::Data(data) => String::from_utf8_lossy(data.payload()).into_owned(),
+                    _ => "other".to_owned(),
+                });
+                assert_eq!(frames.collect::<Vec<_>>(), ["other", "false invalid", "body", "true invalid"]);
+            }
+        }
+    }
+
+    #[test]
+    fn mangled_connections_never_panic() {
+        quorate_testing::mangle::never_panics(&[connection("a:1,b:2")], |bytes| drop(received(bytes, bytes.len() / 2)));
+    }
+}
