@@ -52,13 +52,14 @@ fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
         (size, "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.")
     };
     let (share, limit) = if quota > 0.0 { (counted / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
-    let free = metrics.value("quorate_state_disk_available_bytes").filter(|free| *free >= 0.0);
+    let free = metrics.value("quorate_state_disk_available_bytes").or_else(|| metrics.value("quorate_disk_available_bytes"));
+    let free = free.filter(|free| *free >= 0.0);
     let usable = metrics.value("quorate_disk_usable_bytes");
     let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
     let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
         .critical_if(
             usable.is_some_and(|usable| usable < 10e6),
-            "Free space on the disk now: the member refuses writes without it.",
+            "Free space or inodes on the disk now, and check that the data directory exists. The member refuses writes.",
         )
         .critical_if(share >= 0.95, shrink)
         .warning_if(free.is_some_and(|free| free < in_use), "Free space on the disk: a snapshot from the leader would not fit.")

@@ -55,7 +55,7 @@ impl Args {
             Ok(mut view) => {
                 let members = self.measure(&context, &view).await?;
                 if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
-                    add_new_failures(&mut view, settled_view(&mut collector).await);
+                    add_new_failures(&mut view, &settled_view(&mut collector).await);
                 }
                 diagnose(view, &members)
             }
@@ -102,14 +102,16 @@ async fn settled_view(collector: &mut StatusCollector) -> Result<View, CliError>
 
 /// Marks the members that have failed since `view` was taken. The others keep their earlier status,
 /// from which their lag is counted.
-fn add_new_failures(view: &mut View, later: Result<View, CliError>) {
+fn add_new_failures(view: &mut View, later: &Result<View, CliError>) {
     for member in &mut view.members {
-        let problem = match &later {
-            Ok(later) => later.get(member.id).and_then(|now| later.problem(now)),
-            Err(error) => Some(error.to_string()),
-        };
-        if let (Answer::Status(status), Some(problem)) = (&mut member.answer, problem) {
-            status.read_error = Some(problem);
+        match (later, &mut member.answer) {
+            (Ok(later), answer) => {
+                if let Some(failed) = later.get(member.id).filter(|now| !later.is_healthy(now)) {
+                    answer.clone_from(&failed.answer);
+                }
+            }
+            (Err(error), Answer::Status(status)) => status.read_error = Some(error.to_string()),
+            (Err(_), _) => {}
         }
     }
 }

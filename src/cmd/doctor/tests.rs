@@ -259,7 +259,7 @@ fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
     let (mut first, mut later) = (view(&members), view(&members));
     let Answer::Status(status) = &mut later.members[2].answer else { unreachable!() };
     status.read_error = Some("stopped".into());
-    super::add_new_failures(&mut first, Ok(later));
+    super::add_new_failures(&mut first, &Ok(later));
     assert_eq!(not_ok(&diagnose(first, &members)), [("quorum", Warning), ("member", Warning)]);
 }
 

@@ -2,7 +2,7 @@
 
 use crate::common::{
     Cluster,
-    storage::{alarms, compact_all, delete_op, fill, put_batch, put_op, txn},
+    storage::{alarms, compact_all, delete_op, fill, put_batch, put_op, run, txn},
     wait_until,
 };
 
@@ -68,4 +68,28 @@ async fn quota_holds_as_many_small_keys_as_in_etcd() {
     assert_eq!(alarms(&mut clients).await.unwrap().len(), 1);
     assert!((in_etcd - 100..in_etcd + in_etcd / 10).contains(&keys), "{keys} keys, {in_etcd} in etcd");
     assert!(clients.status().await.unwrap().db_size_in_use > quota);
+}
+
+/// Regression: the deletes that a compaction keeps filled the metric, and `doctor` called that critical.
+#[tokio::test]
+async fn quota_is_unused_after_all_keys_are_deleted() {
+    let cluster = Cluster::start(1, &["--quota-backend-bytes=1000000"]).await;
+    let mut clients = cluster.clients().await;
+    for batch in 0..30 {
+        txn(&mut clients, (0..100).map(|at| put_op(format!("{batch:04}/{at:0100}"), ""))).await.unwrap();
+    }
+    run(&cluster, "del 0 --prefix").await.unwrap();
+    compact_all(&mut clients).await;
+    wait_until("the metric shows it", async || {
+        let page = crate::common::http::get(&cluster.members[0].endpoint(), "/metrics").await.1;
+        page.as_str()
+            .unwrap()
+            .lines()
+            .find_map(|line| line.strip_prefix("quorate_quota_used_percent "))
+            .unwrap()
+            .parse::<u32>()
+            .unwrap()
+            < 10
+    })
+    .await;
 }

@@ -144,9 +144,7 @@ impl Source {
         let mut endpoints = self.context.global.endpoints.clone();
         let members =
             self.ask(MemberListRequest::default(), async |to, request| to.cluster().member_list(request).await).await?.members;
-        if endpoints.len() < members.len() {
-            endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
-        }
+        endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
         for endpoint in &endpoints {
             let connector = self.client.connector(endpoint).map_err(|error| CliError::new(Kind::General, error))?;
             match fetch_page(&connector, "/v2/keys/", self.context.global.command_timeout).await {

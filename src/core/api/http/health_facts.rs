@@ -99,6 +99,7 @@ impl HealthFacts for ServerHealth {
     fn refresh<'a>(&'a self, metrics: &'a Metrics) -> BoxFuture<'a, ()> {
         Box::pin(async {
             self.count_keys().await;
+            metrics.quota_used.set((quota_used(&self.server).await * 100.0) as i64);
             self.set_gauges(metrics);
         })
     }
@@ -146,7 +147,6 @@ impl ServerHealth {
         metrics.db_size.set(sizes.allocated.cast_signed());
         metrics.db_size_in_use.set(sizes.in_use.cast_signed());
         metrics.db_open_read_transactions.set(server.state.store.backend().state().durable.open_readers() as i64);
-        metrics.quota_used.set((quota_used(server) * 100.0) as i64);
         metrics.disk_usable.set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
         metrics.quota_backend_bytes.set(server.limits.quota_bytes);
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {

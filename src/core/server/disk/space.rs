@@ -23,9 +23,13 @@ const DISARM_BELOW: f64 = 0.9;
 const ALARM_TIME_MIN: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Returns the part of the space quota that is in use.
-pub(crate) fn quota_used(server: &ServerHandle) -> f64 {
-    server.flush.disk_sizes().charged as f64 / server.limits.space_quota() as f64
+/// Returns the part of the space quota that is in use. After a fault, the member stops.
+pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
+    let uncounted = uncounted_bytes(server).await.unwrap_or_else(|error| {
+        (server.on_fault)(error.to_string());
+        0
+    });
+    server.flush.disk_sizes().charged.saturating_sub(uncounted as u64) as f64 / server.limits.space_quota() as f64
 }
 
 /// Returns the bytes in use that do not count for the space quota.
@@ -46,7 +50,8 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
         let (in_use, usable) = (server.flush.disk_sizes().in_use, server.flush.usable_bytes());
-        if quota_used(&server) >= WARN_ABOVE {
+        // The first condition needs no read.
+        if in_use as f64 >= WARN_ABOVE * server.limits.space_quota() as f64 && quota_used(&server).await >= WARN_ABOVE {
             tracing::warn!(
                 in_use,
                 quota = server.limits.space_quota(),
@@ -61,7 +66,7 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
     }
 }
 
-/// Disarms this member's NOSPACE alarm when there is space again. It returns only after a fault.
+/// Disarms this member's NOSPACE alarm when there is space again. It never returns.
 pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
     let (mut raised_for, mut defragmented) = (Duration::ZERO, None);
     loop {
@@ -73,11 +78,7 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
         }
         let compact = server.state.store.compact_revision();
         server.sweep.completed(compact).await;
-        let uncounted = match uncounted_bytes(&server).await {
-            Ok(bytes) => bytes as f64 / server.limits.space_quota() as f64,
-            Err(error) => return (server.on_fault)(error.to_string()),
-        };
-        if quota_used(&server) - uncounted < DISARM_BELOW {
+        if quota_used(&server).await < DISARM_BELOW {
             tracing::info!("there is space again; disarming the NOSPACE alarm");
             for member in members {
                 server.set_alarm(AlarmKind::NoSpace, AlarmAction::Deactivate, member).await;
