@@ -56,3 +56,25 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     compact_all(&mut clients).await;
     wait_until("there is space", async || put_batch(&mut clients, batches).await).await;
 }
+
+/// Regression: a restore demanded space for uncompressed values, which the member had never needed.
+#[tokio::test]
+async fn backup_is_restored_on_the_disk_that_its_member_ran_on() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let (data_dir, backup) = (cluster.members[0].data_dir.clone(), cluster.dir().join("backup.db").display().to_string());
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 96);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    for key in 0..80 {
+        txn(&mut clients, [put_op(key.to_string(), vec![0; 1 << 20])]).await.unwrap();
+        compact_all(&mut clients).await;
+    }
+    storage::run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
+    cluster.members[0].kill();
+
+    let empty = SmallDisks::mount(&[data_dir], 96);
+    let restore = ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).behind(empty.command_prefix());
+    let output = restore.with(&cluster.members[0].creation_flags(&["snapshot", "restore", &backup])).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

@@ -46,14 +46,17 @@ const ROOT: &str = "root";
 
 type Verdict = Result<(), &'static str>;
 
+/// The start and end of a range, and the type of the permission for it.
+pub type Grant = ((Bytes, Bytes), i32);
+
 /// All users, roles and tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Users {
     pub enabled: bool,
     pub revision: u64,
     pub users: BTreeMap<String, User>,
-    /// The permissions of each role: their type, by key and range end.
-    pub roles: BTreeMap<String, BTreeMap<(Bytes, Bytes), i32>>,
+    /// The permissions of each role, the oldest first.
+    pub roles: BTreeMap<String, Vec<Grant>>,
     /// Valid tokens, by the log entries that issued them.
     pub tokens: BTreeMap<u64, Token>,
 }
@@ -141,7 +144,7 @@ impl Users {
                 if self.roles.contains_key(&request.name) {
                     return Err(ROLE_EXISTS);
                 }
-                self.roles.insert(request.name.clone(), BTreeMap::new());
+                self.roles.insert(request.name.clone(), Vec::new());
             }
             AuthCall::RoleDelete(request) => {
                 if self.enabled && request.role == ROOT {
@@ -156,7 +159,7 @@ impl Users {
             AuthCall::RoleRevokePermission(request) => {
                 let role = self.roles.get_mut(&request.role).ok_or(ROLE_NOT_FOUND)?;
                 let range = (request.key.clone(), request.range_end.clone());
-                role.remove(&range).ok_or(PERMISSION_NOT_GRANTED)?;
+                role.extract_if(.., |(held, _)| *held == range).last().ok_or(PERMISSION_NOT_GRANTED)?;
             }
             AuthCall::Status
             | AuthCall::Authenticate(_)
@@ -193,7 +196,11 @@ impl Users {
             return Err(INVALID_MANAGEMENT);
         }
         let role = self.roles.get_mut(role).ok_or(ROLE_NOT_FOUND)?;
-        role.insert((key, range_end), perm_type);
+        // etcd 3.7.5 replaces only the oldest grant with this start. So a range can be granted twice.
+        match role.iter_mut().find(|((start, _), _)| *start == key).filter(|((_, end), _)| *end == range_end) {
+            Some((_, kind)) => *kind = perm_type,
+            None => role.push(((key, range_end), perm_type)),
+        }
         Ok(())
     }
 
@@ -286,7 +293,7 @@ impl Users {
             }
             AuthCall::RoleGet(request) => {
                 let role = self.roles.get(&request.role).ok_or(ROLE_NOT_FOUND)?;
-                let permission = |((key, range_end), kind): (&(Bytes, Bytes), &i32)| Permission {
+                let permission = |((key, range_end), kind): &Grant| Permission {
                     perm_type: *kind,
                     key: key.clone(),
                     range_end: range_end.clone(),

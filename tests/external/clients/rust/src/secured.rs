@@ -107,6 +107,8 @@ async fn tokens(client: &mut Client) -> Result<()> {
 
     let logins = || ask("LOGINS").parse::<u32>().expect("a number");
     let mut watch = client.watch("app/followed", None).await?;
+    // The library returns before the server has created the watch, which could then miss the put.
+    assert!(timeout(LONG, watch.message()).await.expect("a response arrives")?.expect("an answer").created());
     client.put("app/followed", "first", None).await?;
     assert_eq!(next_put(&mut watch).await, b"first");
     let before = logins();

@@ -357,7 +357,7 @@ impl LocatedOperation<'_> {
 fn sorted(result: AuthResult) -> AuthResult {
     match result {
         AuthResult::Permissions(mut permissions) => {
-            permissions.sort_unstable_by(|a, b| (&a.key, &a.range_end).cmp(&(&b.key, &b.range_end)));
+            permissions.sort_unstable_by(|a, b| (&a.key, &a.range_end, a.perm_type).cmp(&(&b.key, &b.range_end, b.perm_type)));
             AuthResult::Permissions(permissions)
         }
         result => result,
