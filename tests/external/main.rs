@@ -6,7 +6,7 @@
 //! | module | needs |
 //! |---|---|
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
-//! | `etcd` | Python; installs etcd with it |
+//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second |
 //! | `faults` | Go, and root or user namespaces |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |
 //! | `prometheus` | Prometheus, or apt to download it |
