@@ -10,9 +10,8 @@ use libfuzzer_sys::fuzz_target;
 use prost::Message;
 use quorate_fuzz::write_seeds;
 use quorate_storage::etcd_log::{
-    EtcdEntry,
-    new_member::{FIRST_FILE, first_etcd_log},
-    read_etcd_log,
+    EtcdEntry, EtcdLog, read_etcd_log,
+    write::{FIRST_FILE, write_etcd_log},
 };
 
 fuzz_target!(init: write_seeds("etcd_log", &seeds(), check), |input: &[u8]| {
@@ -41,7 +40,9 @@ fn seeds() -> Vec<Vec<u8>> {
     let high = u64::MAX - 2;
     let logs = [vec![entry(2, 1), entry(3, 1), entry(3, 2)], vec![snapshot(high)], vec![snapshot(high), entry(high + 1, 2)]];
     let seed = |records: Vec<(u64, Vec<u8>)>| {
-        let mut file = first_etcd_log(1, 2, &[(1, b"{}".to_vec())]);
+        let (mut file, mut log) = (Vec::new(), EtcdLog::default());
+        (log.start.index, log.hard_state.commit) = (1, 1);
+        write_etcd_log(&log, &Default::default(), &mut file).unwrap();
         records.into_iter().for_each(|(kind, data)| push(&mut file, &Record { kind, crc: 0, data }));
         [&[1], &*file, &[0; 64]].concat()
     };
@@ -60,7 +61,7 @@ fn read(file: &[u8], applied: u64) -> bool {
     assert!(log.entries.windows(2).all(|pair| pair[0].index.checked_add(1) == Some(pair[1].index)), "entries have no gaps");
     if let Some(first) = log.entries.first() {
         assert!(first.index > applied, "applied entries are left out");
-        assert!(first.index - 1 <= applied.max(log.snapshot), "the entries continue the database");
+        assert!(first.index - 1 <= applied.max(log.snapshot.index), "the entries continue the database");
     }
     true
 }

@@ -61,6 +61,8 @@ pub mod metadata {
     /// response, it is `true` if that member was removed, else `false`. Both are UTF-8. etcd
     /// ignores it.
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
+    /// Present in a `Status` response while the cluster is in etcd mode.
+    pub const ETCD_MODE: &str = "quorate-etcd-mode";
 }
 
 /// The client API as an encoded `FileDescriptorSet`, for the reflection service.

@@ -111,6 +111,7 @@ fn print_page(context: &Context, view: &View, writes_per_second: Option<f64>) ->
     let rate = writes_per_second.map(|rate| format!(", {rate:.0} writes/s")).unwrap_or_default();
     output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
+    overview::etcd_mode(view).map_or(Ok(()), |mode| output::line(&format!("\nIn {mode}.")))?;
     if problems.is_empty() {
         Ok(())
     } else {
@@ -143,6 +144,7 @@ fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'stat
             "revision" => status.map(|status| status.revision),
             "endpoint" => status.map(|status| status.endpoint.as_str()),
             "errors" => status.map(|status| status.errors.clone()),
+            "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
             "problem" => view.problem(member),
         ]);
     }

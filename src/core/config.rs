@@ -213,9 +213,17 @@ pub enum BootstrapError {
 }
 
 impl ServerConfig {
-    /// Returns whether the data directory is in use. If it is, the `initial_*` fields are ignored.
+    /// Returns whether a member or an etcd has used the data directory. Then the `initial_*` fields are ignored.
     pub fn has_data(&self) -> bool {
-        data_dir::is_used(&self.data_dir)
+        data_dir::is_used(&self.data_dir) || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref())
+    }
+
+    /// Returns the shortest TTL of a lease: 1.5 election timeouts in whole heartbeats, rounded up to
+    /// seconds. Source: etcd 3.7, `server/etcdserver/server.go`.
+    pub(crate) fn lease_ttl_secs_min(&self) -> i64 {
+        let heartbeat = self.heartbeat_interval.as_millis().max(1);
+        let ticks = 3 * (self.election_timeout.as_millis() / heartbeat) / 2;
+        (ticks * heartbeat).div_ceil(1000).max(1) as i64
     }
 
     /// Checks the settings that matter only when a new cluster starts.

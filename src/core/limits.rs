@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+pub(crate) use quorate_state::lease::LEASE_TTL_SECS_MAX;
+
 /// Largest replicated request: bytes of the encoded proposal. Source: etcd's `--max-request-bytes`.
 pub const REQUEST_BYTES_MAX: usize = 1536 * 1024;
 /// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before it is rejected without being
@@ -11,8 +13,6 @@ pub const REQUEST_BYTES_MAX: usize = 1536 * 1024;
 pub(crate) const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 /// Operations in one branch of a transaction. Source: etcd's `--max-txn-ops`.
 pub const TXN_OPS_MAX: usize = 128;
-/// Largest TTL of a lease, in seconds. Source: etcd 3.7, `server/lease/lessor.go`.
-pub(crate) const LEASE_TTL_SECS_MAX: i64 = 9_000_000_000;
 /// Committed entries that are not applied yet. Above this, requests fail with "too many requests".
 /// Writes of clients wait for capacity long before, so only a member that is far behind reaches it.
 pub(crate) const APPLY_BACKLOG_MAX: u64 = 50_000;

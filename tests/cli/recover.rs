@@ -129,7 +129,7 @@ async fn lose_two_of_three() -> LostCluster {
         }
     }
     assert!(acknowledged.len() >= ACKNOWLEDGED_MIN);
-    let identity = fs::read(cluster.members[survivor].data_dir.join("identity")).unwrap();
+    let identity = fs::read(cluster.members[survivor].data_dir.join("member/identity")).unwrap();
     let cluster_id = serde_json::from_slice::<Value>(&identity).unwrap()["cluster_id"].as_u64().unwrap();
     LostCluster { cluster, survivor, leader, acknowledged, cluster_id, revision }
 }
@@ -346,8 +346,8 @@ async fn force_new_cluster_keeps_ids_and_log() {
 #[tokio::test]
 async fn unfinished_recovery_is_not_served() {
     let root = tempfile::tempdir().unwrap();
-    fs::create_dir(root.path().join("state")).unwrap();
-    fs::write(root.path().join("unfinished"), "").unwrap();
+    fs::create_dir(root.path().join("member")).unwrap();
+    fs::write(root.path().join("member/unfinished"), "").unwrap();
     let flags = [
         format!("--data-dir={}", root.path().display()),
         "--listen-client-urls=http://127.0.0.1:0".into(),
@@ -366,11 +366,11 @@ type Stage = fn(data_dir: &Path, log: &Path) -> bool;
 
 /// The stages of `recover apply`, in order.
 const STAGES: [(&str, Stage); 5] = [
-    ("begun", |to, _| to.join("unfinished").exists()),
-    ("copying", |to, _| to.join("state/000001.mdb").exists()),
-    ("installed", |to, _| fs::read_to_string(to.join("state/CURRENT")).is_ok_and(|name| name.trim() == "000001.mdb")),
+    ("begun", |to, _| to.join("member/unfinished").exists()),
+    ("copying", |to, _| to.join("member/snap/000001.mdb").exists()),
+    ("installed", |to, _| to.join("member/snap/db").metadata().is_ok_and(|file| file.len() > 1 << 20)),
     ("logging", |_, log| fs::read_dir(log).is_ok_and(|mut files| files.next().is_some())),
-    ("identified", |to, _| to.join("identity").exists()),
+    ("identified", |to, _| to.join("member/identity").exists()),
 ];
 
 /// Enough data that the copy can be interrupted.
@@ -431,7 +431,7 @@ async fn interrupted_recovery_can_be_repeated() {
         let args = [&["recover", "apply", &name, &urls, "-w", "json"], &dirs[..]].concat();
         // The command can be faster than the kill. At least the first stage must be interrupted.
         let is_interrupted = wait_for("a recovery is interrupted", async || {
-            let is_interrupted = kill_at(&args, || is_reached(&to, &log)) && !to.join("identity").exists();
+            let is_interrupted = kill_at(&args, || is_reached(&to, &log)) && !to.join("member/identity").exists();
             if is_interrupted || stage != STAGES[0].0 {
                 return Some(is_interrupted);
             }
@@ -445,7 +445,7 @@ async fn interrupted_recovery_can_be_repeated() {
         }
         let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
         assert_eq!(made["revision"].as_i64(), Some(revision + 1_000_000_000), "{stage}: {made}");
-        assert!(!to.join("unfinished").exists(), "{stage}");
+        assert!(!to.join("member/unfinished").exists(), "{stage}");
         assert!(contents(&from) == before, "{stage}: the survivor's directory has changed");
         // The new directory is complete: its only voter is present, so `plan` exits with 3.
         let found: Value = serde_json::from_str(&expect_stdout(
@@ -493,5 +493,6 @@ fn invalid_recovery_arguments_are_refused() {
     assert!(apply(&["--initial-advertise-peer-urls=here"]).contains("URL scheme must be http, https, unix, or unixs: here"));
     assert!(apply(&["--bump-revision=-1"]).contains("--bump-revision"));
     fs::create_dir_all(from.join("member/wal")).unwrap();
+    fs::write(from.join("member/wal/0-0.wal"), "").unwrap();
     assert!(apply(&[]).contains("etcd member"));
 }

@@ -105,7 +105,7 @@ fn damaged_state_pages_are_refused_or_harmless() {
         let member = stopped_member(seed, true);
         let mut rng = StdRng::seed_from_u64(seed);
         let mut tally = Tally::default();
-        let [(path, good)] = member.files(".mdb").try_into().expect("one state file");
+        let [(path, good)] = member.files("/snap/db").try_into().expect("one state file");
         let pages = good.len() / PAGE_BYTES;
         let word = |at: usize| usize::from(u16::from_le_bytes([good[at], good[at + 1]]));
         for _ in 0..tries(125) {
@@ -152,7 +152,7 @@ fn damaged_log_is_refused_or_harmless() {
             let member = stopped_member(seed, stopped);
             let mut rng = StdRng::seed_from_u64(seed);
             let mut tally = Tally::default();
-            let files = member.files("/log/0");
+            let files = member.files("/wal/0");
             for _ in 0..tries(20) {
                 let (path, good) = &files[rng.random_range(0..files.len())];
                 let used = good.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
@@ -192,7 +192,7 @@ fn other_damaged_or_missing_files_are_refused_or_harmless() {
     let member = stopped_member(5, true);
     let mut tally = Tally::default();
     for (path, good) in member.files("data/") {
-        if path.contains("/log/0") || path.contains(".mdb") {
+        if path.contains("/wal/0") || path.contains("/snap/db") {
             continue;
         }
         tally.add("a missing file", &path, member.start(&path, None));
@@ -205,6 +205,6 @@ fn other_damaged_or_missing_files_are_refused_or_harmless() {
         }
     }
     println!("{:?}", tally.0);
-    let state = member.files(".mdb")[0].0.clone();
+    let state = member.files("/snap/db")[0].0.clone();
     assert_eq!(member.start(&state, None), Ok(Verdict::Refused));
 }

@@ -31,6 +31,7 @@ pub enum Call<'a> {
     SetLength { fd: c_int, length: off_t },
     Allocate { fd: c_int, end: off_t },
     Rename { from: &'a CStr, to: &'a CStr },
+    Link { to: &'a CStr },
     Unlink { path: &'a CStr },
     MakeDir { path: &'a CStr },
 }
@@ -88,6 +89,12 @@ pub enum Event {
         name: String,
         file: FileId,
     },
+    /// A second name for a file.
+    Link {
+        dir: String,
+        name: String,
+        file: FileId,
+    },
     MakeDir {
         dir: String,
         name: String,
@@ -135,6 +142,7 @@ impl std::fmt::Display for Event {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Create { dir, name, file } => write!(out, "create {dir}/{name} as {file}"),
+            Self::Link { dir, name, file } => write!(out, "link {dir}/{name} to {file}"),
             Self::MakeDir { dir, name } => write!(out, "make directory {dir}/{name}"),
             Self::Rename { dir, from, to } => write!(out, "rename {from} to {to} in {dir}"),
             Self::Unlink { dir, name } => write!(out, "unlink {dir}/{name}"),
@@ -180,9 +188,11 @@ pub fn watched(call: &Call<'_>) -> Option<Arc<Disk>> {
     }
     let of_descriptor;
     let path = match call {
-        Call::Open { path, .. } | Call::Unlink { path } | Call::MakeDir { path } | Call::Rename { from: path, .. } => {
-            path.to_bytes()
-        }
+        Call::Open { path, .. }
+        | Call::Link { to: path }
+        | Call::Unlink { path }
+        | Call::MakeDir { path }
+        | Call::Rename { from: path, .. } => path.to_bytes(),
         Call::Read { fd }
         | Call::Write { fd, .. }
         | Call::Sync { fd }
@@ -318,6 +328,14 @@ impl Disk {
                 assert_eq!(dir, to_dir, "renaming across directories is not simulated");
                 inner.run_and_record(system, Event::Rename { dir, from, to })
             }
+            Call::Link { to } => {
+                let (result, (dir, name)) = (system(0), self.split(to.to_bytes()));
+                if result == 0 {
+                    let file = inner.file(file_at(to).expect("the link was made"));
+                    inner.events.push(Event::Link { dir, name, file });
+                }
+                result
+            }
             Call::Unlink { path } => {
                 let (dir, name) = self.split(path.to_bytes());
                 inner.run_and_record(system, Event::Unlink { dir, name })
@@ -381,7 +399,7 @@ impl Call<'_> {
             Self::Sync { .. } => Kind::Sync,
             Self::SetLength { .. } => Kind::SetLength,
             Self::Allocate { .. } => Kind::Allocate,
-            Self::Rename { .. } => Kind::Rename,
+            Self::Rename { .. } | Self::Link { .. } => Kind::Rename,
             Self::Unlink { .. } => Kind::Unlink,
             Self::MakeDir { .. } => Kind::MakeDir,
         }

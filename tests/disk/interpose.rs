@@ -179,6 +179,12 @@ extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
+extern "C" fn linkat(from_dir: c_int, from: *const c_char, to_dir: c_int, to: *const c_char, flags: c_int) -> c_int {
+    run(Call::Link { to: text(to) }, |_| system!(SYS_linkat, from_dir, from, to_dir, to, flags)) as c_int
+}
+
+// SAFETY: the C library's name, with its signature and meaning.
+#[unsafe(no_mangle)]
 extern "C" fn unlink(path: *const c_char) -> c_int {
     run(Call::Unlink { path: text(path) }, |_| system!(SYS_unlinkat, libc::AT_FDCWD, path, 0)) as c_int
 }

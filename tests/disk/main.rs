@@ -11,12 +11,13 @@
 //!
 //! A member without threads and network ([`member`]) executes a random [`workload`]: it writes log
 //! entries, flushes, compacts, packs, defragments, installs snapshots and restarts.
-//! Four kinds of tests use it:
+//! Five kinds of tests use it:
 //!
 //! - [`crash`] cuts the power after every recorded event and opens what is left. Everything that
 //!   was guaranteed must be there. Opening is recorded too, and interrupted in the same way.
 //! - [`errors`] lets the n-th call of each kind fail, for every n.
 //! - [`repair`] cuts the power during a repair.
+//! - [`exchange`] cuts the power while etcd's files are converted, and while files are moved.
 //! - [`damage`] changes files while no member is running.
 //!
 //! `QUORATE_TEST_FACTOR` multiplies the size of a normal run. `QUORATE_DISK_SEEDS=a..b` selects the
@@ -29,6 +30,7 @@ mod crash;
 mod damage;
 mod disk;
 mod errors;
+mod exchange;
 mod interpose;
 mod member;
 mod power;

@@ -139,6 +139,7 @@ impl DiskModel {
                 self.files.push(Contents::default());
                 self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::File(*file)));
             }
+            Event::Link { dir, name, file } => self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::File(*file))),
             Event::MakeDir { dir, name } => {
                 self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::Dir));
                 self.dir(&join(dir, name));

@@ -25,7 +25,6 @@ fn repair_if_damaged(root: &Path, source: &Machine) {
     let path = config(root).data_dir;
     if notes::damage(&path).unwrap().is_some() {
         let dir = Arc::new(DataDir::open(&path, None).unwrap());
-        dir.remove_unused_states().unwrap();
         let (file, state) = NewStateFile::create(Arc::clone(&dir) as _).unwrap();
         copy_rows(&*source.backend.state().durable, &*state).unwrap();
         replace_state_and_log(&dir, file, &*state, MEMBER).unwrap();

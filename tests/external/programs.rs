@@ -73,7 +73,8 @@ pub async fn etcd() -> PathBuf {
 pub async fn etcd_release(version: &str) -> PathBuf {
     static LOCK: Mutex<()> = Mutex::const_new(());
     let _guard = LOCK.lock().await;
-    let cache = env::var_os("XDG_CACHE_HOME").map_or_else(|| env::home_dir().expect("a home directory").join(".cache"), PathBuf::from);
+    let cache =
+        env::var_os("XDG_CACHE_HOME").map_or_else(|| env::home_dir().expect("a home directory").join(".cache"), PathBuf::from);
     let home = cache.join("quorate-etcd").join(version);
     if home.join("etcd").exists() {
         return home;

@@ -70,6 +70,8 @@ impl AppliedLog {
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
             | Command::Format(_)
+            | Command::Nothing
+            | Command::EndEtcdMode
             | Command::MemberAttributes(_)
             | Command::MemberUpdate(_) => LoggedCommand::Nothing,
         };
@@ -95,6 +97,7 @@ impl AppliedLog {
             AuthCommand::RoleDelete(request) => AuthCall::RoleDelete(request),
             AuthCommand::RoleGrantPermission(request) => AuthCall::RoleGrantPermission(request),
             AuthCommand::RoleRevokePermission(request) => AuthCall::RoleRevokePermission(request),
+            AuthCommand::Login(_) => unreachable!("simulated clusters are not in etcd mode"),
             AuthCommand::TokenIssue(issue) => {
                 self.tokens.insert(issue.digest, index);
                 let over =

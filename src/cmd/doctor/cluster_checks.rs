@@ -23,6 +23,8 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     let (links, cuts) = links(members);
     let unchecked = "This holds only if the links work, which was not checked.";
     let mut findings = vec![quorum(view, &cuts).note_if(links.severity == Severity::Note, unchecked).of("quorum", None)];
+    let remedy = "Finish when you are sure to stay. Until then repairs, prefix quotas and v2 keys are refused.";
+    findings.extend(overview::etcd_mode(view).map(|mode| Verdict::ok(mode).note_if(true, remedy).of("mode", None)));
     findings.extend(different_timeouts(members));
     findings.extend(view.members.iter().filter_map(|member| unhealthy_member(view, member)));
     if !members.is_empty() {

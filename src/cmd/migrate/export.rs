@@ -11,13 +11,16 @@ use crate::cmd::{
     },
 };
 use quorate_core::offline::{
-    backup::{Export, export},
+    backup::{Export, Exported, export, export_in_place},
     recovery::DataPaths,
 };
 
-/// Make the data directory of a new etcd cluster's member
+/// Make a data directory for etcd: of the same member, or of a new cluster's member
 ///
-/// The data comes from a running member, or from PATH: the data directory of a member that does not run, or a snapshot. Keys with their
+/// With --in-place, the directory PATH of a stopped member becomes one of etcd again. etcd then starts on it with its old flags. This
+/// works from the conversion of the directory until `quorate migrate finish`. Stop all members, and run it for each of them.
+///
+/// Otherwise the data comes from a running member, or from PATH: the data directory of a member that does not run, or a snapshot. Keys with their
 /// history, leases, users, roles and alarms are kept.
 ///
 /// For a cluster of several members, run this once for each of them, with the same PATH and the same --initial-cluster.
@@ -29,8 +32,12 @@ pub(crate) struct Args {
     args: Vec<OsString>,
 
     /// Directory of the member's raft log, if it is not in PATH
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, alias = "wal-dir", value_name = "DIR")]
     from_wal_dir: Option<PathBuf>,
+
+    /// Convert PATH itself, and keep the member's ids and log
+    #[arg(long, conflicts_with = "NewMemberArgs")]
+    in_place: bool,
 
     #[command(flatten)]
     member: NewMemberArgs,
@@ -38,6 +45,12 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        if self.in_place {
+            return in_place(&DataPaths {
+                data_dir: one_path("migrate export --in-place", &self.args)?,
+                wal_dir: self.from_wal_dir,
+            });
+        }
         let (cluster, data_dir) = (self.member.cluster()?, self.member.data_dir());
         // This directory and the backup in it are removed when the command ends.
         let scratch;
@@ -67,4 +80,16 @@ impl Args {
         note(format_args!("wrote {path}, for member {:x} of the etcd cluster {:x}", cluster.own, cluster.cluster_id));
         Ok(())
     }
+}
+
+fn in_place(paths: &DataPaths) -> Result<(), CliError> {
+    let path = paths.data_dir.display();
+    match export_in_place(paths).map_err(failure)? {
+        Exported::Already => note(format_args!("{path} is a data directory of etcd already")),
+        Exported::Member { id, cluster_version } => {
+            let version = cluster_version.as_deref().unwrap_or("not decided");
+            note(format_args!("{path} is a data directory of etcd again, for member {id:x}; the cluster version is {version}"));
+        }
+    }
+    Ok(())
 }

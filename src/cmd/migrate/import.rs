@@ -10,6 +10,8 @@ use quorate_core::offline::{backup::Source, recovery::DataPaths};
 
 /// Make the data directory of a new cluster's member from that of an etcd member, or from a snapshot
 ///
+/// `quorate serve` needs no import: it starts on the directory of an etcd member, and continues as that member.
+///
 /// The etcd member must not run. It may have been killed: the rest of its write-ahead log is read too. Its directory stays as it is, so
 /// etcd can be started on it again. Keys with their history, leases, users, roles and alarms are kept.
 ///

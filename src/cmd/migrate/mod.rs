@@ -1,6 +1,7 @@
 //! `migrate`: moves data from etcd to quorate, and back.
 
 mod export;
+mod finish;
 mod import;
 mod live;
 
@@ -11,6 +12,7 @@ use super::support::{context::Context, error::CliError};
 pub(crate) enum Verb {
     Import(import::Args),
     Export(export::Args),
+    Finish(finish::Args),
     Live(Box<live::Args>),
 }
 
@@ -19,6 +21,7 @@ impl Verb {
         match self {
             Self::Import(args) => args.run(&context.output()?),
             Self::Export(args) => args.run(context).await,
+            Self::Finish(args) => args.run(context).await,
             Self::Live(args) => Box::pin(args.run(context)).await,
         }
     }

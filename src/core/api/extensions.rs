@@ -1,5 +1,5 @@
 //! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, the
-//! TTLs of the v2 API, and the repair of members.
+//! TTLs of the v2 API, the repair of members, and the end of etcd mode.
 
 use std::{panic::resume_unwind, thread, time::Duration};
 
@@ -7,8 +7,8 @@ use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::alarm_request::AlarmAction,
     storage::{
-        ActivityRequest, ActivityResponse, ExpiringRequest, ExpiringResponse, ListQuotasRequest, Quota, Quotas, RepairRequest,
-        RepairResponse, UsageRequest, UsageResponse, storage_server,
+        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse, ExpiringRequest, ExpiringResponse,
+        ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest, UsageResponse, storage_server,
     },
 };
 use tonic::{Request, Response, Status};
@@ -76,6 +76,9 @@ impl ExtensionsService {
     /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
     async fn check_repair(&self, credentials: &RequestCredentials, member: u64) -> Result<Caller, Status> {
         let caller = credentials.require_root(&self.server).await?;
+        if self.server.state.is_etcd_mode() {
+            return Err(ApiError::EtcdMode.into());
+        }
         check_upgraded(&self.server)?;
         self.server.state.members.read().get(member).ok_or(ApiError::MemberNotFound)?;
         if has_quorum_without(&self.server, member) { Ok(caller) } else { Err(ApiError::TooManyDamaged.into()) }
@@ -176,5 +179,18 @@ impl storage_server::Storage for ExtensionsService {
         let caller = audited::check(&self.server, &credentials, change, self.check_repair(&credentials, member)).await?;
         audited::propose(&self.server, &credentials, caller, command).await?;
         Ok(Response::new(RepairResponse {}))
+    }
+
+    async fn end_etcd_mode(&self, request: Request<EndEtcdModeRequest>) -> Result<Response<EndEtcdModeResponse>, Status> {
+        let (credentials, EndEtcdModeRequest {}) = accept_request(&self.server, request)?;
+        let change = || Change::of_command(&Command::EndEtcdMode);
+        let caller = audited::check(&self.server, &credentials, change, credentials.require_root(&self.server)).await?;
+        self.server.linearizable().await?;
+        let was_on = self.server.state.is_etcd_mode();
+        // Members of earlier builds would stop at the entry. They are never in etcd mode.
+        if was_on {
+            audited::propose(&self.server, &credentials, caller, Command::EndEtcdMode).await?;
+        }
+        Ok(Response::new(EndEtcdModeResponse { was_on }))
     }
 }

@@ -29,6 +29,7 @@ pub(crate) mod call_metrics;
 pub(crate) mod call_reports;
 pub(crate) mod connection_info;
 pub(crate) mod connections;
+pub(crate) mod early;
 pub(crate) mod grpc_timeout;
 mod host_whitelist;
 pub(crate) mod http;

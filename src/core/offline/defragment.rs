@@ -1,11 +1,11 @@
 //! Defragments the data directory of a member that does not run.
 
-use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use crate::server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation};
 use quorate_storage::{
     backend::{BackendError, Durable},
-    data_dir::{DataDir, DataDirError, is_used},
+    data_dir::{DataDir, DataDirError, check_owner, is_used},
 };
 
 /// Why a directory was not defragmented. Its data is unchanged.
@@ -13,8 +13,6 @@ use quorate_storage::{
 pub enum Error {
     #[error("{0} is not a data directory of quorate")]
     NoMember(String),
-    #[error("the files belong to user {0}; run this command as that user: sudo -u '#{0}'")]
-    OtherOwner(u32),
     #[error(transparent)]
     DataDir(#[from] DataDirError),
     #[error(transparent)]
@@ -28,12 +26,7 @@ pub fn defragment(data_dir: &Path) -> Result<(u64, u64), Error> {
     if !is_used(data_dir) {
         return Err(Error::NoMember(data_dir.display().to_string()));
     }
-    // The new file would belong to this user, so the member could not open it.
-    if let Ok(owner) = data_dir.join("identity").metadata().map(|file| file.uid())
-        && owner != rustix::process::geteuid().as_raw()
-    {
-        return Err(Error::OtherOwner(owner));
-    }
+    check_owner(data_dir)?;
     let dir = Arc::new(DataDir::open(data_dir, None)?);
     // Reading the identity fails if a newer version has written the directory.
     dir.identity()?;

@@ -1,7 +1,9 @@
 //! Asks a peer URL about its cluster. A new member does this before it has its own ids.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
+use http::{Request, StatusCode, header::HOST};
+use hyper_util::rt::TokioIo;
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 use tonic::transport::Endpoint;
 
@@ -43,4 +45,22 @@ async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, S
     let mut client = PeerClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
     let answer = client.cluster_information(wire::ClusterQuery { member_id: member }).await;
     answer.map(tonic::Response::into_inner).map_err(|status| causes(&status))
+}
+
+/// Returns whether an etcd answers at `url` within `limit`. Only etcd serves `/raft/probing`.
+pub(crate) async fn runs_etcd(url: &str, limit: Duration, tls: Option<&Arc<ClientTls>>) -> bool {
+    let probe = async {
+        let connector = Connector::new(url, tls).ok()?.with_http_1();
+        let stream = TokioIo::new(connector.connect().await.ok()?);
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.ok()?;
+        let request =
+            Request::get("/raft/probing").header(HOST, connector.uri().authority()?.as_str()).body(String::new()).ok()?;
+        let mut response = pin!(sender.send_request(request));
+        // The response may arrive together with the end of the connection.
+        tokio::select! {
+            response = &mut response => response.ok(),
+            _ = connection => response.await.ok(),
+        }
+    };
+    tokio::time::timeout(limit, probe).await.ok().flatten().is_some_and(|response| response.status() == StatusCode::OK)
 }

@@ -49,6 +49,12 @@ impl Interceptor for Introduction {
     }
 }
 
+/// Returns the cluster of the member that has sent a request, be it one of ours or an etcd.
+pub(crate) fn cluster_of_caller(headers: &http::HeaderMap) -> Option<u64> {
+    let read = |name, radix| u64::from_str_radix(headers.get(name)?.to_str().ok()?, radix).ok();
+    read(CLUSTER_ID, 10).or_else(|| read("x-etcd-cluster-id", 16))
+}
+
 /// Returns whether the caller accepts messages in the response to its stream.
 pub(crate) fn accepts_return_path(metadata: &MetadataMap) -> bool {
     metadata.contains_key(ACCEPTS_RETURN_PATH)

@@ -35,6 +35,9 @@ use quorate_state::{
 
 /// How often requests and tokens are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// In etcd mode, the cluster keeps its version. One that etcd has not decided yet gets this one, so that
+/// every maintained etcd can take over again.
+const OLDEST_ETCD_VERSION: &str = "3.5.0";
 
 /// Runs all background jobs. It never returns.
 pub async fn run_background_jobs(server: ServerHandle) {
@@ -112,7 +115,11 @@ async fn decide_cluster_version(server: &ServerHandle) {
             }
         };
         let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
-        next_cluster_version(members.cluster_version(), versions.iter().map(Option::as_deref))
+        if members.is_etcd_mode() {
+            members.is_before("3.1").then(|| OLDEST_ETCD_VERSION.to_owned())
+        } else {
+            next_cluster_version(members.cluster_version(), versions.iter().map(Option::as_deref))
+        }
     };
     if let Some(ver) = next {
         let command = Command::ClusterVersion(ClusterVersionSetRequest { ver });
@@ -127,6 +134,9 @@ async fn renew_tokens(server: &ServerHandle) {
     let due = server.auth.token_expiry.take_due();
     if due.is_empty() {
         return;
+    }
+    if server.state.is_etcd_mode() {
+        return server.auth.token_expiry.renew_here(due, server.clock.now());
     }
     let renewal = TokenRenewal { digests: due.iter().map(|digest| Bytes::copy_from_slice(digest)).collect() };
     if let Err(error) = server.propose(Command::Auth(AuthCommand::TokenRenew(renewal))).await {

@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
+use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
 use scopeguard::ScopeGuard;
 
@@ -32,7 +34,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Proposal, Reply, SharedState},
     auth::Author,
-    membership::Member,
+    membership::{Member, MemberChange, Operation},
     refusal::Refusal,
 };
 
@@ -143,7 +145,7 @@ impl ServerHandle {
         &self,
         author: &Author,
         queue: Option<&WriteQueue>,
-        command: Command,
+        mut command: Command,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let timer = self.metrics.time_request(command.name());
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
@@ -153,7 +155,17 @@ impl ServerHandle {
             return Ok(Err(Refusal::ReservedKey));
         }
         let permit = self.admit_write(&command, queue).await.inspect_err(|_| self.metrics.writes_refused.inc())?;
-        let author = author.clone();
+        let (mut author, mut nested) = (author.clone(), None);
+        if self.state.is_etcd_mode() {
+            if let Command::MemberUpdate(update) = command {
+                let member = Member { id: update.id, peer_urls: update.peer_ur_ls, ..Member::default() };
+                return Box::pin(self.propose_change(MemberChange::new(Operation::Update, member))).await;
+            }
+            match self.state.adapt_to_etcd(&mut author, &mut command) {
+                Ok(ranges) => nested = ranges,
+                Err(refusal) => return Ok(Err(refusal)),
+            }
+        }
         // A live migration is exempt from the size limit: a copied record is a few bytes larger
         // than the put that wrote it.
         let is_copy = matches!(command, Command::Migration(_));
@@ -164,7 +176,28 @@ impl ServerHandle {
             }
             self.node.queue_proposal(id, data)
         };
-        Ok(self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded()))
+        let mut outcome = self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded());
+        if let (Some(nested), Ok(reply)) = (nested, &mut outcome) {
+            nested.unnest(reply);
+        }
+        Ok(outcome)
+    }
+
+    /// Proposes a change of membership, and waits until it is applied here or refused.
+    pub(super) async fn propose_change(&self, mut change: MemberChange) -> Result<Result<Reply, Refusal>, Unavailable> {
+        let is_etcd_mode = self.state.is_etcd_mode();
+        // etcd checks the quorum only before it proposes a change.
+        (change.learners_max, change.strict) = (self.limits.learners_max, self.limits.strict_reconfig && !is_etcd_mode);
+        let queue = |id| {
+            change.proposal = id;
+            if is_etcd_mode {
+                change.etcd_data = change.to_etcd();
+            }
+            let context = Bytes::from(change.encode_to_vec());
+            self.check_size(&context)?;
+            self.node.queue_change(id, change.step(), context)
+        };
+        self.outcome_of(None, queue).await
     }
 
     /// Waits until there is capacity for a command. Commands with priority need no permit.
@@ -178,7 +211,7 @@ impl ServerHandle {
     }
 
     /// Registers a request, queues its proposal with `queue`, and waits for the outcome.
-    pub(super) async fn outcome_of(
+    async fn outcome_of(
         &self,
         permit: Option<WritePermit>,
         queue: impl FnOnce(u64) -> Result<(), Unavailable>,
@@ -202,7 +235,7 @@ impl ServerHandle {
     }
 
     /// Checks the size of an encoded proposal.
-    pub(super) fn check_size(&self, data: &[u8]) -> Result<(), Unavailable> {
+    fn check_size(&self, data: &[u8]) -> Result<(), Unavailable> {
         if data.len() > self.limits.request_bytes_max { Err(Unavailable::TooLarge) } else { Ok(()) }
     }
 

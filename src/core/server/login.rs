@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
+use quorate_proto::etcdserverpb::InternalAuthenticateRequest;
 
 use super::{handle::ServerHandle, unavailable::Unavailable};
 use crate::security::users::{
@@ -15,7 +15,7 @@ use crate::security::users::{
 };
 use quorate_state::{
     apply::{Command, Reply},
-    auth::{AuthCommand, Author, TokenDigest, TokenIssue},
+    auth::{AuthCommand, Author, TokenIssue, token_digest},
     refusal::{AuthRefusal, Refusal},
 };
 
@@ -115,14 +115,16 @@ pub(crate) async fn identify(server: &ServerHandle, credentials: Credentials<'_>
 
 async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginError> {
     let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
-    if server.progress.index() < index {
+    // A token of etcd mode names the entry before its own.
+    let issued = index.saturating_add(server.state.is_etcd_mode().into());
+    if server.progress.index() < issued {
         // Another member issued the token, and its entry is not applied here yet. An
         // uncommitted token is not valid.
-        let reached = server.progress.reached(index);
+        let reached = server.progress.reached(issued);
         let waited = server.clock.timeout(TOKEN_WAIT.min(server.limits.request_timeout), reached).await;
         waited.map_err(|_| LoginError::InvalidToken)?;
     }
-    let key = digest_of(letters);
+    let key = token_digest(letters);
     let auth = &server.auth;
     let store = server.state.auth.read();
     // Authentication may have been disabled during the wait, which removes all tokens.
@@ -203,11 +205,19 @@ async fn token_for(server: &ServerHandle, name: &str, revision: u64) -> Result<I
         }
         Provider::Simple => {
             let letters = server.auth.random_letters();
-            let digest = Bytes::copy_from_slice(&digest_of(&letters));
-            let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
-            let expired = server.state.auth.read().tokens().renewed_until(expired_index);
-            let issue = TokenIssue { user: name.to_owned(), digest, revision, expired };
-            match server.propose(Command::Auth(AuthCommand::TokenIssue(issue))).await? {
+            let login = if server.state.is_etcd_mode() {
+                let (name, simple_token) = (name.to_owned(), letters.clone());
+                AuthCommand::Login(InternalAuthenticateRequest { name, simple_token, ..Default::default() })
+            } else {
+                let digest = Bytes::copy_from_slice(&token_digest(&letters));
+                let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
+                let expired = server.state.auth.read().tokens().renewed_until(expired_index);
+                AuthCommand::TokenIssue(TokenIssue { user: name.to_owned(), digest, revision, expired })
+            };
+            let checks_revision = matches!(login, AuthCommand::TokenIssue(_));
+            match server.propose(Command::Auth(login)).await? {
+                // The password may have changed since it was checked. The client never learns this token.
+                Ok(_) if !checks_revision && server.state.auth.revision() != revision => Err(AuthRefusal::OldRevision.into()),
                 Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken { token: format!("{letters}.{index}"), revision }),
                 Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
                 Err(Refusal::Auth(refusal)) => Err(refusal.into()),
@@ -241,13 +251,8 @@ fn parse_simple_token(token: &str) -> Option<(&str, u64)> {
     (index.to_string() == text).then_some((letters, index))
 }
 
-fn digest_of(letters: &str) -> TokenDigest {
-    digest(&SHA256, letters.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
-}
-
 impl Authenticator {
-    /// Draws the letters of a new token before the login is proposed. The entry contains only their
-    /// digest.
+    /// Draws the letters of a new token before the login is proposed.
     fn random_letters(&self) -> String {
         (0..TOKEN_LETTERS).map(|_| char::from(LETTERS[(self.random)() as usize % LETTERS.len()])).collect()
     }
@@ -270,7 +275,7 @@ mod tests {
         let state = server.state.clone();
         let change = |command: AuthCommand, user: &str| {
             let author = Author { user: user.into(), revision: state.auth.revision() };
-            state.auth.apply(&command, &author, 1, &out).unwrap();
+            state.auth.apply(&command, &author, 1, false, &out).unwrap();
         };
         let (name, options) = ("root".to_owned(), None);
         change(AuthCommand::UserAdd(AuthUserAddRequest { name, options, ..AuthUserAddRequest::default() }), "");

@@ -6,7 +6,7 @@ use super::discovery::DiscoveryError;
 use crate::{
     config::BootstrapError,
     listener::traces::TracesError,
-    offline::recovery::RecoveryError,
+    offline::{backup::BackupError, recovery::RecoveryError},
     security::{tls::TlsError, users::AuthSetupError},
 };
 use quorate_raft::LogFault;
@@ -40,6 +40,9 @@ pub enum ServeError {
     /// The other members cannot be removed (`--force-new-cluster`).
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
+    /// The files of etcd cannot be converted.
+    #[error(transparent)]
+    Conversion(#[from] BackupError),
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -67,7 +70,7 @@ pub enum ServeError {
     Fault(String),
 }
 
-/// Why a member with a new data directory does not start. Nothing has been written.
+/// Why a member with a new data directory, or one of etcd, does not start. Nothing has been written.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum JoinError {
     #[error(transparent)]
@@ -124,6 +127,17 @@ pub enum JoinError {
         "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
     )]
     AddedToExisting { name: String, asked: String, cluster_id: u64 },
+    #[error(
+        "the member at {url} runs etcd, and quorate cannot be a member beside it; stop all members, and then start quorate on each \
+         of them. Nothing was changed, so etcd can be started here again"
+    )]
+    PeerRunsEtcd { url: String },
+    #[error(
+        "member {id:x} has already been bootstrapped: other members of cluster {cluster_id:x} call it, but --data-dir={data_dir} is \
+         empty. Put the data directory back, or replace the member (`quorate member replace`). To begin an empty cluster, stop the \
+         other members first"
+    )]
+    StillCalled { id: u64, cluster_id: u64, data_dir: String },
 }
 
 impl JoinError {

@@ -3,6 +3,7 @@
 //! 1. `tls_files` reads certificates and keys.
 //! 2. `joining` finds the cluster, if the data directory is new; `discovery` looks members up in
 //!    DNS or a discovery service. `repair` replaces the data of a directory that is marked as damaged.
+//!    `conversion` converts a directory of etcd.
 //! 3. `ports` binds the addresses.
 //! 4. `opening` opens the data directory, and `running_member` starts the threads for consensus,
 //!    apply, flush and watch.
@@ -14,6 +15,7 @@
 
 pub mod discovery;
 
+mod conversion;
 mod directories;
 mod error;
 mod joining;
@@ -51,10 +53,11 @@ use crate::{
     clock::now,
     config::ServerConfig,
     listener::{call_metrics, traces::Traces},
+    offline::backup::needs_conversion,
     peer::{Outbox, Transport},
     server::{ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction, run_background_jobs},
 };
-use quorate_storage::data_dir::notes;
+use quorate_storage::data_dir::{DataDir, needs_new_layout, notes};
 
 /// Callbacks into the program that runs the member.
 pub struct Hooks {
@@ -87,6 +90,9 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// even then.
 pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
+    if needs_new_layout(&config.data_dir) {
+        DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
+    }
     // A damaged member restarts with the flags of its first start. It must not remove the other
     // members then, because it needs them for the repair.
     config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
@@ -120,7 +126,12 @@ fn serve(
     // each other. An unbound port fails such a query at once. A port that is bound but not served
     // yet would let both members wait for each other.
     let member_tls = MemberTls::new(config)?;
-    let new_member = if config.has_data() {
+    let mut ports = None;
+    let new_member = if needs_conversion(&conversion::paths_of(config))? {
+        let ports = ports.insert(BoundPorts::bind(config, &member_tls)?);
+        let Some(()) = unless_stopped(stop, clients, conversion::convert_directory(config, ports))? else { return Ok(()) };
+        None
+    } else if config.has_data() {
         let Some(()) = unless_stopped(stop, clients, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
         None
     } else {
@@ -130,7 +141,10 @@ fn serve(
     let is_restart = new_member.is_none();
     // Binding comes before opening the data directory, so a second start with the same ports
     // changes nothing.
-    let ports = BoundPorts::bind(config, &member_tls)?;
+    let ports = ports.map_or_else(|| BoundPorts::bind(config, &member_tls), Ok)?;
+    if let Some(founder) = new_member.as_ref().filter(|member| member.members.len() == 1) {
+        clients.block_on(joining::refuse_running_cluster(config, founder.identity, &ports))?;
+    }
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
     metrics.set_features(config);
     metrics.set_settings(config);
@@ -223,8 +237,11 @@ async fn open_for_clients(
     ready: fn(),
 ) {
     publish(&server, config.name.clone(), config.advertise_client_urls.clone()).await;
-    let origin = agree_on_origin(&server, outbox.directories().own_id()).await;
-    if let Err(error) = outbox.directories().set_origin(origin).await {
+    if server.state.is_etcd_mode() {
+        tracing::info!("the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`");
+    } else if let Err(error) =
+        outbox.directories().set_origin(agree_on_origin(&server, outbox.directories().own_id()).await).await
+    {
         return (server.on_fault)(format!("this member does not belong to its cluster: {error}"));
     }
     if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {

@@ -2,8 +2,8 @@
 //!
 //! Opening takes the lock and reads identity, state and log, in this order: the log can be checked
 //! only with the state's applied index. Creating writes state, first log entries and identity, in
-//! this order. So a directory with an identity but without state or log has lost them. A member
-//! that joins a running cluster starts with an empty log.
+//! this order. So a directory with an identity but without state or log has lost them. One without
+//! an identity has lost it, unless it has only those first entries. A member that joins a running cluster starts with an empty log.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::{error::ServeError, new_member::NewMember};
 use crate::{config::ServerConfig, offline::recovery::force_new_cluster, server::Identity};
 use quorate_raft::{HardState, LogStore, LogWrite, bootstrap};
 use quorate_state::{
-    apply::{Applier, SharedState},
+    apply::{Applier, EtcdSettings, SharedState},
     membership::{Member, Membership},
 };
 use quorate_storage::{
@@ -58,12 +58,28 @@ pub(crate) fn open_or_create(
     let stored = dir.identity()?;
     let backend = Arc::new(Backend::open(dir.open_state()?)?);
     let state = SharedState::load(Arc::clone(&backend))?;
-    let applier = Applier::open(state.clone())?;
-    let log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
-    let log_is_empty = log.state()?.is_empty();
-    if log_is_empty && applier.applied().index > 0 {
-        let (log, data_dir) = (dir.log().display().to_string(), config.data_dir.display().to_string());
-        return Err(DataDirError::LogLost { log, data_dir }.into());
+    let mut applier = Applier::open(state.clone())?;
+    applier.etcd_settings =
+        EtcdSettings { lease_ttl_secs_min: config.lease_ttl_secs_min(), learners_max: config.max_learners as u64 };
+    let log_lost =
+        || DataDirError::LogLost { log: dir.log().display().to_string(), data_dir: config.data_dir.display().to_string() };
+    // An empty log must not be created beside the real one, in case `--wal-dir` is wrong.
+    if stored.is_some() && !dir.has_log()? {
+        return Err(log_lost().into());
+    }
+    let mut log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
+    let found = log.state()?;
+    if found.is_empty() && applier.applied().index > 0 {
+        return Err(log_lost().into());
+    }
+    if stored.is_none() && !found.is_empty() {
+        if applier.applied().index > 0 || found.start.index > 0 || found.last.term.max(found.hard_state.term) > FIRST_TERM {
+            return Err(dir.identity_lost().into());
+        }
+        // The first start was interrupted, and may have had other flags.
+        drop(log);
+        drop(EngineLog::recreate(dir.log())?);
+        log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
     }
     let (identity, seeds) = match stored {
         Some(stored) => {
@@ -71,7 +87,7 @@ pub(crate) fn open_or_create(
             dir.upgrade_layout(&stored)?;
             (Identity { cluster_id: stored.cluster_id, member_id: stored.member_id }, Vec::new())
         }
-        None => create(config, &dir, log.as_ref(), applier.applied().index, new_member)?,
+        None => create(config, &dir, log.as_ref(), new_member()?)?,
     };
     // A member that joins has an empty log, so there are no members to remove.
     if config.force_new_cluster && log.state()?.last.index > 0 {
@@ -88,32 +104,10 @@ pub(crate) fn open_or_create(
 }
 
 /// Fills a new data directory: the first log entries if there are any, then the identity.
-///
-/// A directory without identity whose state or log contains more than these entries has lost its
-/// identity.
-fn create(
-    config: &ServerConfig,
-    dir: &DataDir,
-    log: &dyn LogStore,
-    applied: u64,
-    new_member: impl FnOnce() -> Result<NewMember, ServeError>,
-) -> Result<(Identity, Seeds), ServeError> {
-    let found = log.state()?;
-    if applied > 0 || found.last.term > FIRST_TERM || found.hard_state.term > FIRST_TERM {
-        return Err(dir.identity_lost().into());
-    }
-    let NewMember { identity, members, peers, term } = new_member()?;
-    let entries: Vec<_> = members.iter().map(|member| (member.id, member.encode().into())).collect();
-    if !found.is_empty() {
-        // An earlier start was interrupted here. It must have written the same entries.
-        let written = log.entries(found.start.index + 1, found.last.index + 1, u64::MAX)?;
-        let is_same = written.len() == entries.len()
-            && entries.iter().all(|(_, context)| written.iter().any(|entry| entry.context == *context));
-        if !is_same {
-            return Err(dir.identity_lost().into());
-        }
-    } else if !entries.is_empty() {
-        bootstrap(log, entries)?;
+fn create(config: &ServerConfig, dir: &DataDir, log: &dyn LogStore, member: NewMember) -> Result<(Identity, Seeds), ServeError> {
+    let NewMember { identity, members, peers, term } = member;
+    if !members.is_empty() {
+        bootstrap(log, members.iter().map(|member| (member.id, member.encode().into())).collect())?;
     }
     dir.set_identity(identity.cluster_id, identity.member_id, &config.name)?;
     if members.is_empty() && term > 0 {

@@ -1,8 +1,9 @@
 //! Ports of a member: for clients (gRPC and HTTP), for metrics, and for other members.
 
-use std::sync::Arc;
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
+use http::{Request, StatusCode};
 use quorate_proto::{
     etcdserverpb::{
         auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
@@ -41,6 +42,7 @@ use crate::{
     config::{ListenUrl, ServerConfig},
     listener::{
         accept::{self, ConnectionLimits, Listener},
+        early::{self, Versions},
         http::HttpService,
         origins::AllowedOrigins,
         requests::Serves,
@@ -49,6 +51,10 @@ use crate::{
     peer,
     server::metrics::Metrics,
 };
+
+/// Connections wait this long before [`BoundPorts::answer_probes`] takes them. A small directory is
+/// converted by then, and its clients need not connect again.
+const PROBES_AFTER: Duration = Duration::from_millis(250);
 
 /// Addresses that are bound but not served yet.
 pub(crate) struct BoundPorts {
@@ -113,6 +119,30 @@ impl BoundPorts {
             tracing::info!(url = listener.url(), "listening");
         }
         Ok(Self { clients, metrics, peers })
+    }
+
+    /// Answers `/livez` with success and all else with an error, until the future is dropped.
+    pub(crate) async fn answer_probes(&self) -> Infallible {
+        tokio::time::sleep(PROBES_AFTER).await;
+        let all: Vec<_> = self.clients.iter().map(|(listener, _)| listener).chain(&self.metrics).chain(&self.peers).collect();
+        let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
+        let status = move |request: &Request<_>| {
+            if is_live(request.uri().path()) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+        };
+        early::answer(&all, Versions::Http1, status).await
+    }
+
+    /// Waits until a member of this cluster calls at a peer port.
+    pub(crate) async fn called_by(&self, cluster_id: u64) {
+        let (called, peers) = (CancellationToken::new(), self.peers.iter().collect::<Vec<_>>());
+        let report = called.clone();
+        let status = move |request: &Request<_>| {
+            if peer::cluster_of_caller(request.headers()) == Some(cluster_id) {
+                report.cancel();
+            }
+            StatusCode::SERVICE_UNAVAILABLE
+        };
+        called.run_until_cancelled(early::answer(&peers, Versions::Both, status)).await;
     }
 
     /// Starts the listeners. Metrics and other members are served at once, clients as soon as

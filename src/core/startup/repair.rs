@@ -59,7 +59,6 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
-    dir.remove_unused_states()?;
     let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
     let directories = open_directories(&dir, ids.member_id)?.announced();
     tracing::error!(

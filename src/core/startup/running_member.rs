@@ -329,16 +329,12 @@ fn unread_bytes_max(config: &ServerConfig) -> usize {
 }
 
 fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLimits {
-    let election_ticks = (config.election_timeout.as_millis() / config.heartbeat_interval.as_millis().max(1)) as u64;
-    // The shortest TTL is 1.5 election timeouts in whole heartbeats, rounded up to seconds. Source:
-    // etcd 3.7, `server/etcdserver/server.go`.
-    let lease_millis = (3 * election_ticks / 2) * config.heartbeat_interval.as_millis() as u64;
     RequestLimits {
         request_bytes_max: config.max_request_bytes,
         txn_ops_max: config.max_txn_ops,
         unread_bytes_max: unread_bytes_max(config),
         quota_bytes: if config.quota_backend_bytes == 0 { limits::QUOTA_BYTES_DEFAULT } else { config.quota_backend_bytes },
-        lease_ttl_secs_min: lease_millis.div_ceil(1000).max(1).cast_signed(),
+        lease_ttl_secs_min: config.lease_ttl_secs_min(),
         lease_checkpoints: config.lease_checkpoint,
         request_timeout,
         election_timeout: config.election_timeout,

@@ -14,7 +14,13 @@ use crate::{
         run_nospace_recovery, run_space_warnings,
     },
 };
-use quorate_storage::{backend::Backend, data_dir::notes::LastRun};
+use quorate_storage::{
+    backend::Backend,
+    data_dir::{
+        etcd_files::{kept_etcd_files, remove_kept_etcd_files},
+        notes::LastRun,
+    },
+};
 
 /// How often the member checks whether a CORRUPT alarm names it, and whether its peers have
 /// changed.
@@ -71,10 +77,20 @@ pub(crate) async fn start(
     Ok(())
 }
 
-/// Saves the peers when they change, and stops the member when a CORRUPT alarm names it.
+/// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the
+/// member when a CORRUPT alarm names it.
 async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: LastRun) {
+    let mut has_etcd_files = kept_etcd_files(&data_dir).exists();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        if has_etcd_files && !server.state.is_etcd_mode() {
+            has_etcd_files = false;
+            let data_dir = data_dir.clone();
+            tokio::task::spawn_blocking(move || match remove_kept_etcd_files(&data_dir) {
+                Ok(()) => tracing::info!("etcd mode has ended; removed the files that were kept from etcd"),
+                Err(error) => tracing::warn!(%error, "the files that were kept from etcd were not removed"),
+            });
+        }
         if saved != last_run(&server) {
             saved = last_run(&server);
             save(data_dir.clone(), &server).await;

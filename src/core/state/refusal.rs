@@ -38,6 +38,12 @@ pub enum Refusal {
     /// The key has the name of a record of the tree, and the cluster still stores those as keys.
     #[error("the key is reserved")]
     ReservedKey,
+    /// etcd does not know the command, and the way back to etcd is still open.
+    #[error("the cluster is in etcd mode; this needs `quorate migrate finish`")]
+    EtcdMode,
+    /// Only entries of etcd get this far with such a TTL.
+    #[error("too large lease TTL")]
+    LeaseTtlTooLarge,
     /// Too few undamaged voters would be left for a quorum.
     #[error("too many damaged members")]
     TooManyDamaged,

@@ -1,34 +1,53 @@
 //! The data directory: its files, its lock, and the identity of the member.
 //!
+//! Everything is in the folder `member`, as in etcd, because scripts delete, copy and replace it.
+//!
 //! ```text
 //! LOCK          locked by the process that uses the directory
 //! identity      ids and name of this member, as JSON; written once
 //! directories   random ids of the data directories of all members, as JSON
-//! state/CURRENT name of the current state file; replaced atomically by renaming
-//! state/*.mdb   state files; those that are not named in CURRENT are removed on start
-//! log/          the Raft log, unless `--wal-dir` is set
+//! snap/db       the state; replaced atomically by renaming
+//! snap/*.mdb    new state files that are being written; removed on start
+//! wal/          the Raft log; empty if `--wal-dir` is set
 //! last-run      peers and space quota of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! unfinished    exists while a recovery or restore fills the directory; a server refuses it until there is an identity
+//! etcd-backup/  the files of etcd that were converted, until `quorate migrate finish`
 //! ```
 
 mod directories;
+pub mod etcd_files;
+mod files;
 mod filling;
+mod moves;
 pub mod notes;
+pub mod paths;
 pub mod unchanged;
 
 use std::{
     fs::{self, File},
-    io::{self, Write},
-    os::unix::fs::DirBuilderExt,
+    io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
-use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+pub use self::moves::needs_new_layout;
+use self::{
+    etcd_files::{has_etcd_files, kept_etcd_files},
+    files::{files_with_extension, io_error, make_dir, remove_file, replace_file, sync_dir},
+    moves::Mark,
+    paths::{
+        DIRECTORIES, IDENTITY, LOCK, UNFINISHED, has_old_layout, home, log_dir, log_files, member_dir, state_dir, state_file,
+        stored_state_file,
+    },
+};
 use super::{
     backend::{BackendError, Lmdb},
     disk_space::DiskSpace,
@@ -36,8 +55,10 @@ use super::{
 
 /// Version of the directory layout that this program writes.
 /// Since 2, records may be compressed. Since 3, they may be in a second tree. Since 4, the state
-/// has a table for the v2 API and counts the size of its records.
-const LAYOUT: u32 = 4;
+/// has a table for the v2 API and counts the size of its records. Since 5, all files are in `member`.
+const LAYOUT: u32 = 5;
+
+type Result<T> = std::result::Result<T, DataDirError>;
 
 /// What an operator can do about a lost or damaged file.
 const FILE_REMEDY: &str = "restore it, or this member from another one, or save its data with `quorate recover salvage`";
@@ -55,8 +76,28 @@ pub enum DataDirError {
     Newer { path: String, found: u32, known: u32 },
     #[error("data directory {path} belongs to member {stored:x} ({stored_name}), not to {given:x}; choose another --data-dir")]
     OtherMember { path: String, stored: u64, stored_name: String, given: u64 },
-    #[error("data directory {path} holds the files of an etcd member; quorate cannot run on them, choose another --data-dir")]
+    #[error("data directory {path} holds the files of an etcd member; `quorate serve` converts them")]
     Etcd { path: String },
+    #[error(
+        "data directory {path} holds files of etcd, but {own} is a file of quorate; move the files of one of them away. To restore \
+         a snapshot, use `quorate snapshot restore`"
+    )]
+    Mixed { path: String, own: String },
+    #[error("{path} is a file of an earlier etcd member; move it and its like away")]
+    StrayEtcdFile { path: String },
+    #[error(
+        "data directory {path} holds two members: one in `member`, and one of an earlier build in `identity`, `state` and `log`; \
+         move one of them away"
+    )]
+    TwoMembers { path: String },
+    #[error("both {own} and {other} hold a raft log; move away the one that does not belong to this member's data")]
+    TwoLogs { own: String, other: String },
+    #[error("the raft log was being moved from {path} to --wal-dir; start the member with that flag again")]
+    LogMoving { path: String },
+    #[error("the files of data directory {path} were being moved; start the member once to complete that")]
+    Moving { path: String },
+    #[error("the files belong to user {0}; run this command as that user: sudo -u '#{0}'")]
+    OtherOwner(u32),
     #[error("{path} is missing or empty, though this directory was used; {FILE_REMEDY}")]
     StateLost { path: String },
     /// The log is empty although the state has applied entries, so the log was moved or lost.
@@ -80,10 +121,6 @@ pub enum DataDirError {
     NotEmpty { path: String },
     #[error(transparent)]
     Backend(#[from] BackendError),
-}
-
-fn io_error(path: &Path) -> impl Fn(io::Error) -> DataDirError {
-    move |source| DataDirError::Io { path: path.display().to_string(), source }
 }
 
 /// The identity of this member. Written when the directory is first used, and never changed.
@@ -113,22 +150,24 @@ impl StoredIdentity {
 
 /// Returns whether the directory has an identity, so that it belongs to a member.
 pub fn is_used(root: &Path) -> bool {
-    root.join("identity").exists()
+    root.join(IDENTITY).exists() || member_dir(root).join(IDENTITY).exists()
 }
-
-/// Name of the file that exists while the directory is being filled.
-const UNFINISHED: &str = "unfinished";
-
-/// Exists in the root directory of many file systems.
-const LOST_AND_FOUND: &str = "lost+found";
 
 /// Returns whether the directory is being filled, or filling it was interrupted.
 pub fn is_unfinished(root: &Path) -> bool {
-    root.join(UNFINISHED).exists() && !is_used(root)
+    home(root).join(UNFINISHED).exists() && !is_used(root)
 }
 
-fn read_identity(root: &Path) -> Result<Option<StoredIdentity>, DataDirError> {
-    let path = root.join("identity");
+/// Fails with [`DataDirError::OtherOwner`] if the member could not open the files that this process creates.
+pub fn check_owner(root: &Path) -> Result<()> {
+    match home(root).join(IDENTITY).metadata().map(|file| file.uid()) {
+        Ok(owner) if owner != rustix::process::geteuid().as_raw() => Err(DataDirError::OtherOwner(owner)),
+        _ => Ok(()),
+    }
+}
+
+fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
+    let path = home(root).join(IDENTITY);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -137,7 +176,7 @@ fn read_identity(root: &Path) -> Result<Option<StoredIdentity>, DataDirError> {
     parse_identity(&path, &bytes).map(Some)
 }
 
-fn parse_identity(path: &Path, bytes: &[u8]) -> Result<StoredIdentity, DataDirError> {
+fn parse_identity(path: &Path, bytes: &[u8]) -> Result<StoredIdentity> {
     let unknown = |reason: String| DataDirError::Identity { path: path.display().to_string(), reason };
     let IdentityFile { identity, checksum } = serde_json::from_slice(bytes).map_err(|error| unknown(error.to_string()))?;
     if checksum.is_some_and(|checksum| checksum != identity.checksum()) {
@@ -149,43 +188,73 @@ fn parse_identity(path: &Path, bytes: &[u8]) -> Result<StoredIdentity, DataDirEr
     Ok(identity)
 }
 
-fn lock(file: &File, root: &Path) -> Result<(), DataDirError> {
-    flock(file, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
-        rustix::io::Errno::WOULDBLOCK => DataDirError::Locked { path: root.display().to_string() },
-        other => io_error(&root.join("LOCK"))(other.into()),
-    })
+/// Locks the lock file in `folder`, if it exists. The lock is released when the file is closed.
+fn lock_if_present(folder: &Path, root: &Path) -> Result<Option<File>> {
+    let path = folder.join(LOCK);
+    let file = match File::options().read(true).write(true).open(&path).or_else(|_| File::open(&path)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file.map_err(io_error(&path))?,
+    };
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(Some(file)),
+        Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::Locked { path: root.display().to_string() }),
+        Err(other) => Err(io_error(&path)(other.into())),
+    }
+}
+
+/// Refuses a directory that has a member in each of the two layouts.
+fn check_one_member(root: &Path) -> Result<()> {
+    let has_member = state_file(root).exists() || member_dir(root).join(IDENTITY).exists();
+    if has_member && has_old_layout(root) && !Mark::Layout.is_set(root) {
+        return Err(DataDirError::TwoMembers { path: root.display().to_string() });
+    }
+    Ok(())
 }
 
 /// A locked data directory. No other process can use it until this is dropped.
 pub struct DataDir {
     root: PathBuf,
     log: PathBuf,
-    /// The lock is released when this file is closed.
-    _lock: File,
-    /// Number in the name of the newest state file. Locked while a new name is chosen.
-    newest: Mutex<u64>,
+    /// The lock file, and that of an earlier build.
+    _locks: [Option<File>; 2],
+    /// Number in the name of the next new state file.
+    next_state: AtomicU64,
 }
 
 impl DataDir {
-    /// Creates the directory if needed, accessible only for its owner, and locks it.
+    /// Creates the directory if needed, accessible only for its owner, and locks it. Then it moves
+    /// files that are not in their place yet.
     ///
     /// # Errors
     /// [`DataDirError::Locked`] if another process uses it, [`DataDirError::Etcd`] if it is etcd's.
-    pub fn open(root: &Path, log: Option<&Path>) -> Result<Self, DataDirError> {
-        make_dir(root)?;
-        if root.join("member").join("wal").is_dir() {
+    pub fn open(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
+        if has_etcd_files(root, wal_dir) {
             return Err(DataDirError::Etcd { path: root.display().to_string() });
         }
-        let lock_path = root.join("LOCK");
-        let lock = File::options().create(true).truncate(false).write(true).open(&lock_path).map_err(io_error(&lock_path))?;
-        self::lock(&lock, root)?;
-        make_dir(&root.join("state"))?;
-        let log = log.map_or_else(|| root.join("log"), Path::to_path_buf);
-        make_dir(&log)?;
-        sync_dir(root)?;
-        let dir = Self { root: root.to_path_buf(), log, _lock: lock, newest: Mutex::new(0) };
-        *dir.newest.lock() = dir.newest_number()?;
+        let dir = Self::lock(root, wal_dir)?;
+        dir.move_old_layout()?;
+        // A newer build may use the files in another way.
+        if let Err(newer @ DataDirError::Newer { .. }) = read_identity(root) {
+            return Err(newer);
+        }
+        dir.put_etcd_files_away()?;
+        if !is_unfinished(root) {
+            dir.move_log()?;
+        }
+        dir.remove_unused_states()?;
         Ok(dir)
+    }
+
+    fn lock(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
+        check_one_member(root)?;
+        let old_lock = if has_old_layout(root) { lock_if_present(root, root)? } else { None };
+        let (member, log) = (member_dir(root), log_dir(root, wal_dir));
+        [root, &member].into_iter().try_for_each(make_dir)?;
+        File::options().create(true).append(true).open(member.join(LOCK)).map_err(io_error(&member.join(LOCK)))?;
+        let locks = [lock_if_present(&member, root)?, old_lock];
+        // `member/wal` exists in any case: installers look for it, and earlier builds refuse the directory for it.
+        [&state_dir(root), &log_dir(root, None), &log].into_iter().try_for_each(|dir| make_dir(dir))?;
+        Ok(Self { root: root.to_path_buf(), log, _locks: locks, next_state: AtomicU64::new(0) })
     }
 
     /// The directory of the Raft log.
@@ -193,8 +262,13 @@ impl DataDir {
         &self.log
     }
 
-    fn state(&self) -> PathBuf {
-        self.root.join("state")
+    /// Whether a log was created in its directory.
+    pub fn has_log(&self) -> Result<bool> {
+        Ok(!log_files(&self.log)?.is_empty())
+    }
+
+    fn states(&self) -> PathBuf {
+        state_dir(&self.root)
     }
 
     /// Returns the identity of the member. `None` if the directory is new.
@@ -202,7 +276,7 @@ impl DataDir {
     /// # Errors
     /// [`DataDirError::Identity`] if it is damaged, [`DataDirError::Newer`] if a newer version
     /// wrote it, and [`DataDirError::Unfinished`] if filling the directory was interrupted.
-    pub fn identity(&self) -> Result<Option<StoredIdentity>, DataDirError> {
+    pub fn identity(&self) -> Result<Option<StoredIdentity>> {
         if is_unfinished(&self.root) {
             return Err(DataDirError::Unfinished { path: self.root.display().to_string() });
         }
@@ -210,15 +284,15 @@ impl DataDir {
     }
 
     /// Writes the identity. From then on the directory counts as used.
-    pub fn set_identity(&self, cluster_id: u64, member_id: u64, name: &str) -> Result<(), DataDirError> {
+    pub fn set_identity(&self, cluster_id: u64, member_id: u64, name: &str) -> Result<()> {
         let identity = StoredIdentity { layout: LAYOUT, cluster_id, member_id, name: name.to_owned() };
         let checksum = Some(identity.checksum());
         let bytes = serde_json::to_vec_pretty(&IdentityFile { identity, checksum }).expect("numbers and a string are JSON");
-        replace_file(&self.root, "identity", &bytes)
+        replace_file(&member_dir(&self.root), IDENTITY, &bytes)
     }
 
     /// Records the current layout version in a used directory, so that earlier builds refuse it.
-    pub fn upgrade_layout(&self, stored: &StoredIdentity) -> Result<(), DataDirError> {
+    pub fn upgrade_layout(&self, stored: &StoredIdentity) -> Result<()> {
         if stored.layout < LAYOUT { self.set_identity(stored.cluster_id, stored.member_id, &stored.name) } else { Ok(()) }
     }
 
@@ -226,184 +300,80 @@ impl DataDir {
     pub fn disk_space(&self) -> Option<DiskSpace> {
         // No file can be created in a directory that was removed.
         let measure = |path: &PathBuf| if path.exists() { DiskSpace::of(path) } else { Some(DiskSpace { free: 0, total: 0 }) };
-        [&self.state(), &self.log].into_iter().filter_map(measure).min_by_key(|disk| disk.usable(0))
+        [&self.states(), &self.log].into_iter().filter_map(measure).min_by_key(|disk| disk.usable(0))
     }
 
     /// Measures the disk of the state.
     pub fn state_disk_space(&self) -> Option<DiskSpace> {
-        DiskSpace::of(&self.state())
+        DiskSpace::of(&self.states())
     }
 
     /// The error for a directory that was used but has no identity.
     pub fn identity_lost(&self) -> DataDirError {
-        DataDirError::StateLost { path: self.root.join("identity").display().to_string() }
+        DataDirError::StateLost { path: member_dir(&self.root).join(IDENTITY).display().to_string() }
     }
 
     /// Opens the state. Creates a new one if the directory was never used.
     ///
     /// # Errors
-    /// [`DataDirError::StateLost`] if its file is missing or empty, and those of [`Lmdb::open`].
-    pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
-        let current = self.state().join("CURRENT");
-        let lost = |path: &Path| DataDirError::StateLost { path: path.display().to_string() };
-        let name = match fs::read_to_string(&current) {
-            Ok(name) => name.trim().to_owned(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !is_used(&self.root) => return self.create_state(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(lost(&current)),
-            Err(error) => return Err(io_error(&current)(error)),
-        };
-        let path = self.state().join(&name);
-        // CURRENT names only complete and synced files. LMDB would create a new state in an empty
-        // file.
-        if !path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0) {
-            return Err(lost(&path));
+    /// [`DataDirError::StateLost`] if its file is missing or empty, or if only a part of a used
+    /// directory is left, and those of [`Lmdb::open`].
+    pub fn open_state(&self) -> Result<Arc<Lmdb>> {
+        if !is_used(&self.root) {
+            if member_dir(&self.root).join(DIRECTORIES).exists() || kept_etcd_files(&self.root).exists() {
+                return Err(self.identity_lost());
+            }
+            if stored_state_file(&self.root).is_err() {
+                self.create_state()?;
+            }
         }
-        self.remove_unused_files(&name)?;
-        Ok(Arc::new(Lmdb::open(&path)?))
+        Ok(Arc::new(Lmdb::open(&stored_state_file(&self.root)?)?))
     }
 
-    /// Creates the first state. CURRENT names it only after it is on disk, so a crash leaves no
-    /// incomplete state in use.
-    fn create_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
-        self.remove_unused_files("")?;
-        let state = self.state();
-        let name = file_name(*self.newest.lock());
-        let opened = Lmdb::open(&state.join(&name))?;
-        sync_dir(&state)?;
-        replace_file(&state, "CURRENT", name.as_bytes())?;
-        Ok(Arc::new(opened))
+    /// Creates an empty state. It gets its name when it is on disk, so a crash leaves no incomplete state in use.
+    fn create_state(&self) -> Result<()> {
+        let path = self.new_state_path();
+        drop(Lmdb::open(&path)?);
+        self.install_state(&path)
     }
 
-    /// Returns the path for a new state file. CURRENT does not name it yet.
+    /// Returns the path for a new state file.
     pub fn new_state_path(&self) -> PathBuf {
-        let mut newest = self.newest.lock();
-        *newest += 1;
-        self.state().join(file_name(*newest))
+        self.states().join(format!("{:06}.mdb", self.next_state.fetch_add(1, Ordering::Relaxed)))
     }
 
-    /// Makes a complete and synced state file the current one, and removes the old one. Readers
-    /// that have the old file open can continue to use it. Other state files are kept, because they
-    /// may still be written.
+    /// Replaces the state by a complete and synced file. Both files can still be used where they
+    /// are open. Other new state files are kept, because they may still be written.
     ///
     /// # Errors
-    /// When the directory cannot be changed. Then both files exist, and either may be the current
-    /// one. So the old one must not be written any more.
-    pub fn install_state(&self, path: &Path) -> Result<(), DataDirError> {
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a path that new_state_path made");
-        let state = self.state();
-        let current = state.join("CURRENT");
+    /// When the directory cannot be changed. Then a restart may use either file. So the old one must
+    /// not be written any more.
+    pub fn install_state(&self, path: &Path) -> Result<()> {
         if !path.is_file() {
             return Err(DataDirError::StateLost { path: path.display().to_string() });
         }
-        let old = fs::read_to_string(&current).map_err(io_error(&current))?;
-        sync_dir(&state)?;
-        replace_file(&state, "CURRENT", name.as_bytes())?;
-        if old.trim() != name {
-            self.remove_state_file(&state.join(old.trim()));
-        }
+        fs::rename(path, state_file(&self.root)).map_err(io_error(path))?;
+        sync_dir(&self.states())?;
+        // Only LMDB's lock file is left under the old name.
+        self.remove_state_file(path);
         Ok(())
     }
 
-    /// Removes a state file that is not needed any more.
+    /// Removes a new state file that is not needed any more.
     pub fn remove_state_file(&self, path: &Path) {
-        for path in [path.to_path_buf(), lock_path(path)] {
-            if let Err(error) = fs::remove_file(&path)
-                && error.kind() != io::ErrorKind::NotFound
-            {
-                tracing::warn!(path = %path.display(), %error, "a left-over file was not removed");
-            }
+        if let Err(error) = remove_file(path).and_then(|()| remove_file(&path.with_extension("mdb-lock"))) {
+            tracing::warn!(%error, "a left-over file was not removed");
         }
     }
 
-    /// Removes the files of interrupted copies, without opening the state.
-    pub fn remove_unused_states(&self) -> Result<(), DataDirError> {
-        let current = self.state().join("CURRENT");
-        self.remove_unused_files(fs::read_to_string(&current).map_err(io_error(&current))?.trim())
-    }
-
-    fn remove_unused_files(&self, current: &str) -> Result<(), DataDirError> {
-        let state = self.state();
-        let keep = [current.to_owned(), format!("{current}-lock"), "CURRENT".to_owned()];
-        for entry in fs::read_dir(&state).map_err(io_error(&state))? {
-            let entry = entry.map_err(io_error(&state))?;
-            if !keep.iter().any(|name| entry.file_name() == name.as_str()) {
-                fs::remove_file(entry.path()).map_err(io_error(&entry.path()))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn newest_number(&self) -> Result<u64, DataDirError> {
-        let state = self.state();
-        let mut newest = 0;
-        for entry in fs::read_dir(&state).map_err(io_error(&state))? {
-            let name = entry.map_err(io_error(&state))?.file_name();
-            let number = name.to_str().and_then(|name| name.get(..6)).and_then(|digits| digits.parse().ok());
-            newest = newest.max(number.unwrap_or(0));
-        }
-        Ok(newest)
+    /// Removes the files of interrupted copies.
+    fn remove_unused_states(&self) -> Result<()> {
+        unused_states(&self.root)?.iter().try_for_each(|path| remove_file(path))
     }
 }
 
-/// Returns the files in a directory, except `lost+found`.
-fn files_in(folder: &Path) -> Result<Vec<PathBuf>, DataDirError> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder).map_err(io_error(folder))? {
-        let entry = entry.map_err(io_error(folder))?;
-        if entry.file_name() != LOST_AND_FOUND {
-            files.push(entry.path());
-        }
-    }
-    Ok(files)
-}
-
-fn file_name(number: u64) -> String {
-    format!("{number:06}.mdb")
-}
-
-fn lock_path(path: &Path) -> PathBuf {
-    let mut lock = path.as_os_str().to_owned();
-    lock.push("-lock");
-    lock.into()
-}
-
-/// Writes a small file atomically: after a crash, either the old or the new content is there.
-fn replace_file(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), DataDirError> {
-    let temporary = dir.join(format!("{name}.tmp"));
-    let written = File::create(&temporary).and_then(|mut file| {
-        file.write_all(bytes)?;
-        file.sync_all()
-    });
-    written.map_err(io_error(&temporary))?;
-    fs::rename(&temporary, dir.join(name)).map_err(io_error(&temporary))?;
-    sync_dir(dir)
-}
-
-/// Creates a directory and its parents, accessible only for the owner, and makes them durable.
-///
-/// A directory survives a power failure only if its parent is synced. An existing one is synced
-/// too, because it may have been created just before a crash.
-fn make_dir(dir: &Path) -> Result<(), DataDirError> {
-    let above = dir.parent().filter(|above| !above.as_os_str().is_empty());
-    if let Some(above) = above
-        && !above.is_dir()
-    {
-        make_dir(above)?;
-    }
-    match fs::DirBuilder::new().mode(0o700).create(dir) {
-        Ok(()) => {}
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => {}
-        Err(error) => return Err(io_error(dir)(error)),
-    }
-    // The user may lack permission to read the parent directory. Then another user has created it.
-    match sync_dir(above.unwrap_or(Path::new("."))) {
-        Err(DataDirError::Io { source, .. }) if source.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        synced => synced,
-    }
-}
-
-fn sync_dir(dir: &Path) -> Result<(), DataDirError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(io_error(dir))
+fn unused_states(root: &Path) -> Result<Vec<PathBuf>> {
+    files_with_extension(&state_dir(root), &["mdb", "mdb-lock"])
 }
 
 #[cfg(test)]
@@ -427,7 +397,7 @@ mod tests {
         dir.set_identity(1, u64::MAX, "a name").unwrap();
         assert_eq!(dir.identity().unwrap().unwrap().member_id, u64::MAX);
         let newer = StoredIdentity { layout: LAYOUT + 1, cluster_id: 1, member_id: 2, name: String::new() };
-        fs::write(root.path().join("identity"), serde_json::to_vec(&newer).unwrap()).unwrap();
+        fs::write(root.path().join("member/identity"), serde_json::to_vec(&newer).unwrap()).unwrap();
         assert!(matches!(dir.identity(), Err(DataDirError::Newer { found, .. }) if found == LAYOUT + 1));
     }
 
@@ -436,7 +406,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         dir.set_identity(1, 77, "a name").unwrap();
-        let path = root.path().join("identity");
+        let path = root.path().join("member/identity");
         let changed = fs::read_to_string(&path).unwrap().replace("77", "78");
         fs::write(&path, changed).unwrap();
         assert!(matches!(dir.identity(), Err(DataDirError::Identity { .. })));
@@ -447,16 +417,14 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         drop(dir.open_state().unwrap());
-        let next = dir.new_state_path();
-        drop(Lmdb::open(&next).unwrap());
-        let unused = dir.new_state_path();
-        drop(Lmdb::open(&unused).unwrap());
+        let (next, unused) = (dir.new_state_path(), dir.new_state_path());
+        drop((Lmdb::open(&next).unwrap(), Lmdb::open(&unused).unwrap()));
+        let inode = next.metadata().unwrap().ino();
         dir.install_state(&next).unwrap();
-        assert!(next.exists() && !root.path().join("state/000000.mdb").exists());
         drop(dir);
-        let dir = DataDir::open(root.path(), None).unwrap();
-        dir.open_state().unwrap();
-        assert!(next.exists() && !unused.exists());
+        DataDir::open(root.path(), None).unwrap().open_state().unwrap();
+        assert_eq!(state_file(root.path()).metadata().unwrap().ino(), inode);
+        assert!(!next.exists() && !unused.exists());
     }
 
     /// Regression test: a defragmentation removed the file of a snapshot that was being received.
@@ -471,8 +439,6 @@ mod tests {
         dir.install_state(&copy).unwrap();
         assert!(arriving.exists());
         dir.install_state(&arriving).unwrap();
-        assert!(arriving.exists() && !copy.exists());
-        dir.remove_state_file(&arriving);
         assert!(matches!(dir.install_state(&arriving), Err(DataDirError::StateLost { .. })));
     }
 
@@ -480,11 +446,9 @@ mod tests {
     fn lost_and_found_does_not_make_a_log_directory_non_empty() {
         let (root, log) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::create_dir(log.path().join("lost+found")).unwrap();
-        let dir = DataDir::open(root.path(), Some(log.path())).unwrap();
-        dir.begin_filling().unwrap();
-        fs::write(log.path().join("of an attempt"), "").unwrap();
-        dir.begin_filling().unwrap();
-        assert_eq!(files_in(log.path()).unwrap(), Vec::<PathBuf>::new());
+        drop(DataDir::begin_filling(root.path(), Some(log.path())).unwrap());
+        fs::write(log.path().join("1.raftlog"), "").unwrap();
+        assert!(!DataDir::begin_filling(root.path(), Some(log.path())).unwrap().has_log().unwrap());
         assert!(log.path().join("lost+found").exists());
     }
 
@@ -495,14 +459,9 @@ mod tests {
         drop(dir.open_state().unwrap());
         dir.set_identity(1, 2, "m").unwrap();
         drop(dir.open_state().unwrap());
-        let current = root.path().join("state/CURRENT");
-        let name = fs::read_to_string(&current).unwrap();
-        fs::remove_file(&current).unwrap();
+        fs::remove_file(state_file(root.path())).unwrap();
         assert!(matches!(dir.open_state(), Err(DataDirError::StateLost { .. })));
-        fs::write(&current, &name).unwrap();
-        fs::remove_file(root.path().join("state").join(&name)).unwrap();
-        assert!(matches!(dir.open_state(), Err(DataDirError::StateLost { .. })));
-        assert!(!root.path().join("state").join(&name).exists(), "nothing is made in its place");
+        assert!(!state_file(root.path()).exists(), "nothing is made in its place");
     }
 
     #[test]
@@ -510,7 +469,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         dir.set_identity(1, u64::MAX, "a name").unwrap();
-        let (path, written) = (root.path().join("identity"), dir.identity().unwrap().unwrap());
+        let (path, written) = (root.path().join("member/identity"), dir.identity().unwrap().unwrap());
         let bytes = fs::read(&path).unwrap();
         quorate_testing::mangle::never_panics(&[bytes], |bytes| {
             if let Ok(identity) = parse_identity(&path, bytes) {

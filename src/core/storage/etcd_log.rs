@@ -1,5 +1,5 @@
-//! Reads the write-ahead log of a stopped etcd member. [`new_member`] writes the first files for a
-//! new member.
+//! Reads the write-ahead log of a stopped etcd member. [`write`](mod@write) creates one, and [`snapshot`] has the
+//! `.snap` files that belong to it.
 //!
 //! ```text
 //! file      <sequence>-<first index>.wal, both in 16 hexadecimal digits
@@ -11,11 +11,11 @@
 //!
 //! Source: etcd 3.7, `server/storage/wal/encoder.go`. Logs of etcd 3.4 and later can be read.
 
-pub mod new_member;
+pub mod snapshot;
+pub mod write;
 
 use std::{
-    fs,
-    io::{self, Read},
+    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -24,6 +24,8 @@ use prost::{
     Message,
     encoding::{DecodeContext, decode_key},
 };
+
+use quorate_raft::{HardState, LogPoint};
 
 /// Disks write at least this much at once. If a part of a record was never written, one of these
 /// sectors has zeros only.
@@ -41,25 +43,31 @@ pub enum EtcdLogError {
     MissingFile { path: String, number: u64 },
     #[error("write-ahead log {path} is damaged at byte {at}: {detail}")]
     Damaged { path: String, at: usize, detail: String },
-    #[error("write-ahead log {path} begins with entry {found}, and the database ends with entry {applied}")]
+    #[error("write-ahead log {path} lacks the entries between {applied} and {found}")]
     Gap { path: String, found: u64, applied: u64 },
     #[error(
-        "write-ahead log {path} is damaged: it ends with entry {last}, but the database has entry {applied}; use another member"
+        "write-ahead log {path} is damaged: it ends with entry {last}, but the member has had entry {applied}; use another member"
     )]
     TooShort { path: String, last: u64, applied: u64 },
 }
 
 type Result<T> = std::result::Result<T, EtcdLogError>;
 
-/// The part of a log that follows a given index.
+/// What a log adds to a database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdLog {
-    /// The entries after the requested index, in order and without gaps.
+    pub member_id: u64,
+    pub cluster_id: u64,
+    pub hard_state: HardState,
+    /// The last snapshot that the member has taken or received.
+    pub snapshot: LogPoint,
+    /// The last entry of the database, or the snapshot if that is newer.
+    pub start: LogPoint,
+    /// The entries after `start`, in order and without gaps.
     pub entries: Vec<EtcdEntry>,
-    /// Index of the last entry or snapshot.
-    pub last: u64,
-    /// Index of the last snapshot that the member has taken or received.
-    pub snapshot: u64,
+    /// The changes of membership and the v2 requests after `snapshot`, up to `start`. etcd 3.4 and 3.5
+    /// apply them again at each start.
+    pub replayed: Vec<EtcdEntry>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -96,31 +104,45 @@ struct SnapshotRecord {
     configuration: Vec<u8>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct HardStateRecord {
+    #[prost(uint64, tag = "1")]
+    term: u64,
+    #[prost(uint64, tag = "2")]
+    vote: u64,
+    #[prost(uint64, tag = "3")]
+    commit: u64,
+}
+
+/// The ids of the member and its cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct Metadata {
+    #[prost(uint64, tag = "1")]
+    member_id: u64,
+    #[prost(uint64, tag = "2")]
+    cluster_id: u64,
+}
+
+/// The first byte of a v2 request, which begins with its id. No other request does.
+const V2_REQUEST: u8 = 0x08;
+
 const METADATA: u64 = 1;
 const ENTRY: u64 = 2;
 const HARD_STATE: u64 = 3;
 const CRC: u64 = 4;
 const SNAPSHOT: u64 = 5;
 
-/// Reads the whole log in `dir`, and returns the entries after index `applied`. Fails if a file or
+/// Reads the whole log in `dir`, for a database that ends with entry `applied`. Fails if a file or
 /// an entry is missing or damaged, but ignores an unfinished last record.
 pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let files = files(dir)?;
-    let mut reading = Reading { applied, crc: None, log: EtcdLog::default() };
+    let mut reading = Reading { applied, ..Reading::default() };
     for (position, path) in files.iter().enumerate() {
-        let mut bytes = Vec::new();
-        let read = fs::File::open(path).and_then(|mut file| file.read_to_end(&mut bytes));
-        read.map_err(|source| EtcdLogError::Io { path: path.display().to_string(), source })?;
+        let bytes = fs::read(path).map_err(|source| EtcdLogError::Io { path: path.display().to_string(), source })?;
         let damaged = |(at, detail)| EtcdLogError::Damaged { path: path.display().to_string(), at, detail };
         reading.file(&bytes.into(), position + 1 == files.len()).map_err(damaged)?;
     }
-    let path = || dir.display().to_string();
-    let applied = applied.max(reading.log.snapshot);
-    match reading.log.entries.first() {
-        Some(first) if first.index - 1 > applied => Err(EtcdLogError::Gap { path: path(), found: first.index, applied }),
-        None if reading.log.last < applied => Err(EtcdLogError::TooShort { path: path(), last: reading.log.last, applied }),
-        _ => Ok(reading.log),
-    }
+    reading.finish(dir.display().to_string())
 }
 
 /// Returns the files of a log in order.
@@ -161,15 +183,45 @@ fn check_end(bytes: &Bytes, end: usize) -> std::result::Result<(), (usize, Strin
 }
 
 /// A log that is being read.
+#[derive(Default)]
 struct Reading {
     applied: u64,
     /// The CRC over the data of all records so far. Earlier files may be deleted, so the first
     /// record gives its start.
     crc: Option<u32>,
+    /// Index of the last entry.
+    last: u64,
+    snapshots: Vec<LogPoint>,
+    /// Its entries begin with `applied`, and have gaps where the member has received a snapshot.
     log: EtcdLog,
 }
 
 impl Reading {
+    fn finish(self, path: String) -> Result<EtcdLog> {
+        let Self { applied, last, snapshots, mut log, .. } = self;
+        // etcd ignores a snapshot whose hard state it has not written any more.
+        log.snapshot = snapshots.into_iter().rfind(|snapshot| snapshot.index <= log.hard_state.commit).unwrap_or_default();
+        log.start = match log.entries.first() {
+            _ if log.snapshot.index >= applied => log.snapshot,
+            Some(first) if first.index == applied => LogPoint { index: applied, term: first.term },
+            Some(first) => return Err(EtcdLogError::Gap { path, found: first.index, applied }),
+            None => return Err(EtcdLogError::TooShort { path, last, applied }),
+        };
+        log.entries.retain(|entry| entry.index > log.start.index);
+        log.replayed.retain(|entry| entry.index > log.snapshot.index);
+        let mut before = log.start.index;
+        for entry in &log.entries {
+            if entry.index - 1 != before {
+                return Err(EtcdLogError::Gap { path, found: entry.index, applied: before });
+            }
+            before = entry.index;
+        }
+        if log.hard_state.commit > before {
+            return Err(EtcdLogError::TooShort { path, last: before, applied: log.hard_state.commit });
+        }
+        Ok(log)
+    }
+
     /// Reads one file. An error has the position and the reason.
     fn file(&mut self, bytes: &Bytes, is_last: bool) -> std::result::Result<(), (usize, String)> {
         let mut at = 0;
@@ -225,24 +277,33 @@ impl Reading {
         self.crc = Some(crc);
         let malformed = |_| format!("a record of type {} is malformed", record.kind);
         match record.kind {
+            METADATA => {
+                let ids = Metadata::decode(record.data.clone()).map_err(malformed)?;
+                (self.log.member_id, self.log.cluster_id) = (ids.member_id, ids.cluster_id);
+            }
+            HARD_STATE => {
+                let HardStateRecord { term, vote, commit } = Message::decode(record.data.clone()).map_err(malformed)?;
+                self.log.hard_state = HardState { term, vote, commit };
+            }
             ENTRY => {
                 let entry = EtcdEntry::decode(record.data.clone()).map_err(malformed)?;
-                self.log.last = entry.index;
-                // An entry replaces all earlier ones with its index or a higher one.
-                self.log.entries.truncate(self.log.entries.partition_point(|kept| kept.index < entry.index));
-                if entry.index > self.applied {
-                    if self.log.entries.last().is_some_and(|last| last.index + 1 != entry.index) {
-                        return Err(format!("entry {} is missing", entry.index - 1));
-                    }
-                    self.log.entries.push(entry);
+                self.last = entry.index;
+                // The data is copied, because a slice would keep the whole file in memory.
+                let copy = || EtcdEntry { data: Bytes::copy_from_slice(&entry.data), ..entry };
+                let is_replayed = entry.index <= self.applied && (entry.kind != 0 || entry.data.first() == Some(&V2_REQUEST));
+                for (kept, keeps) in [(&mut self.log.entries, entry.index >= self.applied), (&mut self.log.replayed, is_replayed)]
+                {
+                    // An entry replaces all earlier ones with its index or a higher one.
+                    kept.truncate(kept.partition_point(|kept| kept.index < entry.index));
+                    kept.extend(keeps.then(copy));
                 }
             }
             SNAPSHOT => {
-                self.log.snapshot = SnapshotRecord::decode(record.data.clone()).map_err(malformed)?.index;
-                self.log.last = self.log.last.max(self.log.snapshot);
-                // The leader has sent a newer database. It replaces all entries so far.
-                if self.log.snapshot > self.applied {
-                    self.log.entries.clear();
+                let SnapshotRecord { index, term, .. } = Message::decode(record.data.clone()).map_err(malformed)?;
+                self.snapshots.push(LogPoint { index, term });
+                // A received snapshot replaces the entries of a lost leader, also those after it.
+                if self.log.entries.iter().any(|entry| entry.index == index && entry.term != term) {
+                    self.log.entries.retain(|entry| entry.index < index);
                 }
             }
             _ => {}
@@ -270,7 +331,7 @@ fn is_unfinished(bytes: &[u8], begin: usize, end: Option<usize>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{
-        new_member::{FIRST_FILE, first_etcd_log, push},
+        write::{FIRST_FILE, push, write_etcd_log},
         *,
     };
 
@@ -292,45 +353,61 @@ mod tests {
     }
 
     fn read(bytes: Vec<u8>, applied: u64, is_last: bool) -> std::result::Result<EtcdLog, (usize, String)> {
-        let mut reading = Reading { applied, crc: None, log: EtcdLog::default() };
+        let mut reading = Reading { applied, ..Reading::default() };
         reading.file(&bytes.into(), is_last)?;
-        Ok(reading.log)
+        reading.finish(String::new()).map_err(|error| (0, error.to_string()))
+    }
+
+    fn points(log: &EtcdLog) -> Vec<(u64, u64)> {
+        [(log.start.index, log.start.term)].into_iter().chain(log.entries.iter().map(|entry| (entry.index, entry.term))).collect()
+    }
+
+    /// The sample with a snapshot of term 3, and with a hard state that commits it.
+    fn with_snapshot(index: u64, is_committed: bool) -> Vec<u8> {
+        let mut file = sample();
+        let mut crc = read_crc(&file);
+        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index, term: 3, ..Default::default() }.encode_to_vec());
+        if is_committed {
+            push(&mut file, &mut crc, HARD_STATE, HardStateRecord { term: 3, vote: 0, commit: index }.encode_to_vec());
+        }
+        file
     }
 
     #[test]
     fn later_entries_replace_earlier_ones() {
-        let log = read(sample(), 4, true).unwrap();
-        assert_eq!(log.entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(), [(5, 1), (6, 1), (7, 2)]);
-        assert_eq!(log.last, 7);
+        assert_eq!(points(&read(sample(), 4, true).unwrap()), [(4, 1), (5, 1), (6, 1), (7, 2)]);
     }
 
     #[test]
     fn received_database_replaces_earlier_entries() {
-        let mut file = sample();
+        let mut file = with_snapshot(20, true);
         let mut crc = read_crc(&file);
-        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index: 20, ..Default::default() }.encode_to_vec());
         push(&mut file, &mut crc, ENTRY, entry(21, 3, 10));
-        let log = read(file.clone(), 4, true).unwrap();
-        assert_eq!((log.snapshot, log.entries.len(), log.entries[0].index), (20, 1, 21));
-        // A database that has these entries already.
-        assert_eq!(read(file, 21, true).unwrap().entries, []);
+        assert_eq!(points(&read(file.clone(), 4, true).unwrap()), [(20, 3), (21, 3)]);
+        assert_eq!(points(&read(file, 21, true).unwrap()), [(21, 3)]);
+        for applied in [4, 6] {
+            assert_eq!(points(&read(with_snapshot(6, true), applied, true).unwrap()), [(6, 3)], "entry 7 is of a lost leader");
+        }
+    }
+
+    #[test]
+    fn snapshot_without_its_hard_state_is_ignored() {
+        assert_eq!(points(&read(with_snapshot(20, false), 6, true).unwrap()), [(6, 1), (7, 2)]);
     }
 
     #[test]
     fn highest_snapshot_index_does_not_overflow() {
-        let (mut file, mut crc) = (Vec::new(), 0);
-        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index: u64::MAX, ..Default::default() }.encode_to_vec());
-        push(&mut file, &mut crc, ENTRY, entry(1, 1, 10));
-        let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join(FIRST_FILE), file).unwrap();
-        assert_eq!(read_etcd_log(dir.path(), 0).unwrap().snapshot, u64::MAX);
+        assert_eq!(read(with_snapshot(u64::MAX, true), 0, true).unwrap().start.index, u64::MAX);
     }
 
     #[test]
-    fn first_file_ends_with_a_snapshot() {
-        let members = [(5, b"{}".to_vec()), (7, b"{}".to_vec())];
-        let log = read(first_etcd_log(7, 9, &members), 0, false).unwrap();
-        assert_eq!((log.last, log.snapshot), (2, 2));
+    fn written_log_reads_back() {
+        let start = LogPoint { index: 4, term: 1 };
+        let hard_state = HardState { term: 2, vote: 7, commit: 5 };
+        let log = EtcdLog { member_id: 7, cluster_id: 9, hard_state, snapshot: start, ..read(sample(), 4, true).unwrap() };
+        let mut file = Vec::new();
+        write_etcd_log(&log, &Default::default(), &mut file).unwrap();
+        assert_eq!(read(file, 4, false).unwrap(), log);
     }
 
     #[test]
@@ -365,7 +442,7 @@ mod tests {
     }
 
     fn read_crc(file: &[u8]) -> u32 {
-        let mut reading = Reading { applied: 0, crc: None, log: EtcdLog::default() };
+        let mut reading = Reading::default();
         reading.file(&Bytes::copy_from_slice(file), true).unwrap();
         reading.crc.unwrap()
     }

@@ -124,6 +124,11 @@ impl Member {
         format!("http://127.0.0.1:{}", self.peer_port)
     }
 
+    /// Sets the program for the next start.
+    pub fn set_command(&mut self, command: &ServerCommand) {
+        self.command = command.clone();
+    }
+
     /// Wraps the server's command for the next start; see [`ServerCommand::behind`].
     pub fn wrap_command(&mut self, words: Vec<String>) {
         self.command = self.command.behind(words);

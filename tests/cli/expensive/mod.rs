@@ -43,7 +43,7 @@ impl Usage {
     fn measure(&mut self, member: &Member) {
         self.memory_bytes = self.memory_bytes.max(member.anonymous_bytes());
         // Another server under test stores its data in a different place.
-        let files = fs::read_dir(member.data_dir.join("state")).into_iter().flatten();
+        let files = fs::read_dir(member.data_dir.join("member/snap")).into_iter().flatten();
         let bytes = files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum();
         self.file_bytes = self.file_bytes.max(bytes);
     }

@@ -5,6 +5,7 @@
 //! exited. Each response must be correct, or an error that clients retry.
 
 pub mod corruption;
+mod data_dir;
 mod flags;
 mod probes;
 

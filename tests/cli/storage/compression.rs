@@ -56,7 +56,7 @@ async fn deleted_values_are_gone_after_compaction_and_defragmentation() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
     let has_secret = || {
-        let files = fs::read_dir(cluster.members[0].data_dir.join("state")).unwrap();
+        let files = fs::read_dir(cluster.members[0].data_dir.join("member/snap")).unwrap();
         // The replaced file may vanish meanwhile.
         files.filter_map(|file| fs::read(file.unwrap().path()).ok()).any(|bytes| bytes.windows(7).any(|text| text == b"hunter2"))
     };

@@ -58,7 +58,7 @@ async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
     let (id, mut clients) = (member_id(&cluster, at).await, Clients::to(&cluster.members[at].endpoint()).await);
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
-    assert!(flip_bit(&cluster.members[at].data_dir.join("state"), VALUE.as_bytes()));
+    assert!(flip_bit(&cluster.members[at].data_dir.join("member/snap"), VALUE.as_bytes()));
     repair_after_alarm(&cluster, at, id).await;
 }
 
@@ -66,7 +66,8 @@ async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
 async fn flipped_bit_in_the_log_is_repaired_automatically() {
     let mut cluster = Cluster::start(3, &[OFTEN, "--auto-repair"]).await;
     put(&mut cluster.clients().await, "key", VALUE).await;
-    wait_until("the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("log"), VALUE.as_bytes())).await;
+    wait_until("the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("member/wal"), VALUE.as_bytes()))
+        .await;
     wait_until("a repair", async || cluster.members[1].log_text().contains("this member is repaired")).await;
     assert_healed(&cluster, 1).await;
     // It counts for the quorum again.
@@ -96,7 +97,7 @@ async fn damaged_key_in_the_index_is_an_error() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
-    assert!(flip_bit(&cluster.members[0].data_dir.join("state"), b"key\0\x01"));
+    assert!(flip_bit(&cluster.members[0].data_dir.join("member/snap"), b"key\0\x01"));
     // The read that finds the damage also stops the member, which may close the connection first. So
     // only the log is sure to have the reason.
     clients.kv.range(RangeRequest { key: "key".into(), ..Default::default() }).await.unwrap_err();
@@ -115,7 +116,7 @@ async fn repair_is_not_served_while_the_other_members_differ() {
     corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
     cluster.members[0].restart().await;
     cluster.members[2].terminate().await;
-    fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
+    fs::write(cluster.members[2].data_dir.join("member/damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair"]);
     cluster.members[2].start();
     assert!(cluster.members[2].ready().await.unwrap_err().contains("no quorum has the same data"));
@@ -126,7 +127,7 @@ async fn repair_is_not_served_while_the_other_members_differ() {
 async fn repair_ignores_force_new_cluster() {
     let mut cluster = Cluster::start(3, &[]).await;
     cluster.members[2].terminate().await;
-    fs::write(cluster.members[2].data_dir.join("damaged"), "a test").unwrap();
+    fs::write(cluster.members[2].data_dir.join("member/damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair", "--force-new-cluster"]);
     cluster.members[2].restart().await;
     let list = Clients::to(&cluster.members[2].endpoint()).await.cluster.member_list(MemberListRequest::default()).await;
@@ -140,7 +141,7 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     put(&mut clients, "next", "").await;
-    assert!(flip_bit(&cluster.members[0].data_dir.join("log"), VALUE.as_bytes()));
+    assert!(flip_bit(&cluster.members[0].data_dir.join("member/wal"), VALUE.as_bytes()));
     wait_until("an error", async || cluster.members[0].log_text().contains("the quorum needs it")).await;
     put(&mut clients, "last", "").await;
 }

@@ -114,7 +114,7 @@ impl Written {
         log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }]).unwrap();
         dir.set_identity(1, 1, "m").unwrap();
         let hash = hash_kv(&state.store, 0).unwrap().unwrap().hash;
-        let state = fs::read(data.join("state/000000.mdb")).unwrap();
+        let state = fs::read(data.join("member/snap/db")).unwrap();
         Self { root, data, state, page_bytes: rustix::param::page_size(), history, hash }
     }
 
@@ -137,7 +137,7 @@ impl Written {
 
     /// Salvages the directory with this state file. Checks that each difference is reported.
     fn salvage(&self, state: &[u8], case: &str) -> Vec<String> {
-        fs::write(self.data.join("state/000000.mdb"), state).unwrap();
+        fs::write(self.data.join("member/snap/db"), state).unwrap();
         let (file, before) = (self.root.path().join("backup"), files(&self.data));
         let Salvaged { revision, losses } = backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
         assert!(files(&self.data) == before, "{case}: the directory has changed");
@@ -268,15 +268,16 @@ fn table_whose_description_is_zeroed_is_not_taken_for_empty() {
 fn other_files_may_be_damaged() {
     let written = Written::new();
     let salvage = |case| written.salvage(&written.state, case).join("\n");
-    fs::write(written.data.join("identity"), "{").unwrap();
+    fs::write(written.data.join("member/identity"), "{").unwrap();
     notes::mark_damaged(&written.data, "a reason").unwrap();
     assert_eq!(salvage("identity"), "");
     notes::mark_damaged(&written.data, "found data inconsistency with peers").unwrap();
     assert!(salvage("mark").contains("has differed from that of the other members"));
-    fs::write(written.data.join("state/CURRENT"), [0xff]).unwrap();
-    assert!(salvage("CURRENT").contains("CURRENT names no file"));
-    fs::write(written.data.join("log/0000000000000001.raftlog"), [1; 500]).unwrap();
+    fs::write(written.data.join("member/wal/0000000000000001.raftlog"), [1; 500]).unwrap();
     assert!(salvage("log").contains("log: changes after revision"));
+    fs::rename(written.data.join("member/snap/db"), written.data.join("member/snap/000001.mdb")).unwrap();
+    let guessed = backup::salvage(&DataPaths::of(&written.data), &written.data.with_extension("guessed")).unwrap();
+    assert!(guessed.losses.join("\n").contains("its file is missing"), "{guessed:?}");
     let inside = backup::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
     assert!(inside.to_string().contains("must not be changed"), "{inside}");
 }
@@ -329,7 +330,7 @@ async fn refused_directory_is_salvaged_and_restored() {
     assert_eq!(quorate(&salvage).status.code(), Some(1), "the directory is in use");
     member.terminate().await;
 
-    let path = member.data_dir.join("state").join(fs::read_to_string(member.data_dir.join("state/CURRENT")).unwrap());
+    let path = member.data_dir.join("member/snap/db");
     let mut state = fs::read(&path).unwrap();
     state.chunks_mut(rustix::param::page_size()).filter(|page| page[10..12] == [1, 0]).for_each(|branch| branch.fill(0));
     fs::write(&path, &state).unwrap();

@@ -3,6 +3,7 @@
 mod commands;
 mod etcdctl;
 mod migration;
+mod runbooks;
 
 use crate::{
     common::{Cluster, ServerCommand},

@@ -41,3 +41,9 @@ pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
     });
     alarms.collect()
 }
+
+/// Describes etcd mode, if a member is in it.
+pub(crate) fn etcd_mode(view: &View) -> Option<String> {
+    let version = view.members.iter().find_map(|member| member.status()?.etcd_mode.as_ref())?;
+    Some(format!("etcd mode with cluster version {version}; the way back to etcd is open until `quorate migrate finish`"))
+}

@@ -57,6 +57,8 @@ pub(crate) struct MemberStatus {
     pub revision: i64,
     /// Active alarms and other errors, in the server's words.
     pub errors: Vec<String>,
+    /// In etcd mode, the cluster version that it keeps.
+    pub etcd_mode: Option<String>,
     /// Why it cannot serve linearizable reads.
     pub read_error: Option<String>,
 }

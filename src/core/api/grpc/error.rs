@@ -85,13 +85,14 @@ pub enum ApiError {
     DowngradeInProgress,
     TooManyDamaged,
     ReservedKey,
+    EtcdMode,
     Quota(PrefixQuotaRefusal),
     Migration(MigrationRefusal),
 }
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 68] = [
+    pub const ALL: [Self; 69] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -160,6 +161,7 @@ impl ApiError {
         Self::DowngradeInProgress,
         Self::TooManyDamaged,
         Self::ReservedKey,
+        Self::EtcdMode,
     ];
 
     /// Returns the gRPC code and text.
@@ -247,6 +249,10 @@ impl ApiError {
                 FailedPrecondition,
                 "quorate: this key below !v2/ is reserved until all members run a current build; start or upgrade them",
             ),
+            Self::EtcdMode => (
+                FailedPrecondition,
+                "quorate: etcd lacks this feature, and the cluster can still go back to etcd; `quorate migrate finish` ends that",
+            ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
             Self::Receiving => (
                 FailedPrecondition,
@@ -300,6 +306,8 @@ impl From<Refusal> for ApiError {
             Refusal::Quota(refusal) => Self::Quota(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::ReservedKey => Self::ReservedKey,
+            Refusal::EtcdMode => Self::EtcdMode,
+            Refusal::LeaseTtlTooLarge => Self::LeaseTtlTooLarge,
             Refusal::Migration(refusal) => Self::Migration(refusal),
             Refusal::Auth(refusal) => refusal.into(),
         }

@@ -268,7 +268,7 @@ mod tests {
         let change_after_first = async {
             let first = stream.recv().await.unwrap().0.unwrap();
             let change = AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() });
-            auth.apply(&change, &Author::default(), 1, &Generation::default()).unwrap();
+            auth.apply(&change, &Author::default(), 1, false, &Generation::default()).unwrap();
             first.range_response.unwrap().kvs.len()
         };
         let credentials = RequestCredentials::default();

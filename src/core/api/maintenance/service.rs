@@ -104,7 +104,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let own = self.server.identity.member_id;
         let is_learner = self.server.state.members.read().get(own).is_some_and(|member| member.is_learner);
         let target = self.server.state.members.read().downgrade().map(str::to_owned);
-        Ok(Response::new(StatusResponse {
+        let mut response = Response::new(StatusResponse {
             header: self.server.header_at(0),
             version: limits::SERVER_VERSION.into(),
             db_size: sizes.allocated.cast_signed(),
@@ -118,7 +118,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
             storage_version: limits::CLUSTER_VERSION.into(),
             db_size_quota: self.server.limits.quota_bytes,
             downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
-        }))
+        });
+        let members = self.server.state.members.read();
+        if members.is_etcd_mode() {
+            response.get_mut().storage_version = members.cluster_version().unwrap_or_default().to_owned();
+            response.metadata_mut().insert(quorate_proto::metadata::ETCD_MODE, tonic::metadata::MetadataValue::from_static("1"));
+        }
+        Ok(response)
     }
 
     async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {

@@ -19,9 +19,25 @@ pub enum BackupError {
          snapshot restore --skip-hash-check"
     )]
     NoDigest { path: String },
-    #[error("{path} is not the data directory of an etcd member: it has no member/snap/db")]
+    #[error(
+        "{path} is not the data directory of an etcd member: it has no member/snap/db; put it back, or remove the member's log too"
+    )]
     NoEtcdMember { path: String },
-    #[error("{path} is used by a running etcd; stop it first")]
+    #[error(
+        "{path} has no write-ahead log of etcd, but etcd's database has data; name the log's directory (--wal-dir), or use \
+         `quorate snapshot restore --skip-hash-check` on member/snap/db"
+    )]
+    NoEtcdLog { path: String },
+    #[error("the database in {path} ends with entry {applied}, but its log continues after {snapshot}; use another member")]
+    OlderThanLog { path: String, applied: u64, snapshot: u64 },
+    #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk. The directory is still etcd's")]
+    OtherHash { found: u32, expected: u32 },
+    #[error(
+        "{path} is not in etcd mode, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \
+         etcd cluster"
+    )]
+    NotInEtcdMode { path: String },
+    #[error("{path} is used by a running server; stop it first")]
     InUse { path: String },
     #[error("{path} has no storage version; run etcd 3.5 on it first")]
     NoStorageVersion { path: String },

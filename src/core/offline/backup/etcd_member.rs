@@ -1,46 +1,42 @@
 //! Reads etcd's data: a backup, or the data directory of a member that was stopped or killed.
 //!
-//! etcd's database is up to 100 ms behind its write-ahead log. So the remaining log entries are
-//! applied to the imported state. They have the same encoding as ours.
+//! etcd's database is up to 100 ms behind its write-ahead log. The remaining entries have the same
+//! encoding as ours, and are applied in etcd mode.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use prost::encoding::{DecodeContext, decode_key, skip_field};
+use prost::Message;
 
 use super::{
     error::{BackupError, at},
     file::open,
 };
-use crate::offline::recovery::{DataPaths, replay::Replay};
-use quorate_raft::{AppliedState, LogEntry, LogKind};
+use crate::offline::recovery::{DataPaths, disk_space, replay::Replay};
+use quorate_raft::{AppliedState, LogEntry, LogKind, LogPoint, change_entry};
 use quorate_state::{
-    apply::{Command, Proposal, encode_applied},
-    auth::AuthCommand,
-    etcd::{FilePosition, position_of_file},
+    apply::{Proposal, encode_applied},
+    etcd::{EtcdFileError, applied_index, import, read_cluster},
+    membership::{MemberChange, Membership},
 };
 use quorate_storage::{
-    backend::{Backend, Durable, Lmdb, Table, table::meta},
+    backend::{Backend, Durable, Lmdb, SizeEstimate, Table, table::meta},
     bbolt::Database,
-    etcd_log::{EtcdEntry, read_etcd_log},
+    data_dir::{
+        etcd_files::etcd_log_dir,
+        paths::{log_dir, state_dir, state_file},
+    },
+    etcd_log::{EtcdEntry, EtcdLog, read_etcd_log, snapshot},
 };
-
-/// Field numbers in etcd's `InternalRaftRequest` of the requests that change no imported data:
-/// reads, logins and downgrades.
-const WITHOUT_EFFECT: [u32; 8] = [3, 1012, 1013, 1102, 1106, 1107, 1202, 1302];
-/// Field numbers that every request may have: its id in the old form, and its header.
-const HEADERS: [u32; 2] = [1, 100];
 
 /// Where etcd's data is.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// A backup. With `skip_hash_check` it may also be the database file of a member, which has no
-    /// SHA-256.
+    /// A backup. With `skip_hash_check` it may also be a copy of `member/snap/db`, which has no SHA-256.
     Backup { path: PathBuf, skip_hash_check: bool },
     /// The data directory of a member that does not run.
     Member(DataPaths),
@@ -55,107 +51,115 @@ impl Source {
     }
 }
 
-/// A database, and the log entries that it does not contain yet.
-pub(crate) struct EtcdMember {
-    pub database: Database<File>,
-    pub entries: Vec<EtcdEntry>,
-    position: FilePosition,
+/// A database, and the log entries that it does not contain yet. A backup has only the database.
+pub struct EtcdMember {
+    pub(super) database: Database<File>,
+    pub(super) path: PathBuf,
+    pub(super) log: EtcdLog,
+    /// The entries of `log` in our form.
+    pub(super) entries: Vec<LogEntry>,
+    /// The cluster at the start of `log`.
+    members: Membership,
+    /// A database that a received one has replaced. It stays locked.
+    _replaced: Option<Database<File>>,
 }
 
 impl EtcdMember {
     /// Opens the data without changing it. etcd cannot use the data until the result is dropped.
     ///
     /// # Errors
-    /// If a server uses it, or it is damaged.
-    pub(crate) fn open(source: &Source) -> Result<Self, BackupError> {
+    /// If a server uses it, it is damaged or incomplete, or it has keys of the v2 API.
+    pub fn open(source: &Source) -> Result<Self, BackupError> {
+        let (log, entries, members) = Default::default();
         match source {
             Source::Backup { path, skip_hash_check } => {
-                let (database, position) = (open(path, !skip_hash_check)?, FilePosition::default());
-                Ok(Self { database, entries: Vec::new(), position })
+                Ok(Self { database: open(path, !skip_hash_check)?, path: path.clone(), log, entries, members, _replaced: None })
             }
-            Source::Member(paths) => Self::open_dir(paths),
+            Source::Member(paths) => Self::open_dir(&paths.data_dir, paths.wal_dir.as_deref()),
         }
     }
 
-    fn open_dir(paths: &DataPaths) -> Result<Self, BackupError> {
-        let snap = paths.data_dir.join("member/snap");
-        let wal = paths.wal_dir.clone().unwrap_or_else(|| paths.data_dir.join("member/wal"));
-        if !snap.join("db").exists() {
-            return Err(BackupError::NoEtcdMember { path: paths.data_dir.display().to_string() });
+    fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, BackupError> {
+        let (mut path, mut replaced) = (state_file(root), None);
+        if !path.exists() {
+            return Err(BackupError::NoEtcdMember { path: root.display().to_string() });
         }
-        let (mut database, mut position) = open_database(&snap.join("db"))?;
-        let log = read_etcd_log(&wal, position.index)?;
-        if log.snapshot > position.index {
+        let no_log = || BackupError::NoEtcdLog { path: log_dir(root, wal_dir).display().to_string() };
+        let (wal, mut database) = (etcd_log_dir(root, wal_dir).ok_or_else(no_log)?, open(&path, false)?);
+        let applied = applied_index(&database).map_err(at(&path))?;
+        let log = read_etcd_log(&wal, applied)?;
+        if log.snapshot.index > applied {
             // The leader had sent a database, and the member was killed before it used it.
-            (database, position) = open_database(&snap.join(format!("{:016x}.snap.db", log.snapshot)))?;
+            path = state_dir(root).join(format!("{:016x}.snap.db", log.snapshot.index));
+            if !path.exists() {
+                return Err(BackupError::OlderThanLog {
+                    path: root.display().to_string(),
+                    applied,
+                    snapshot: log.snapshot.index,
+                });
+            }
+            replaced = Some(std::mem::replace(&mut database, open(&path, false)?));
         }
-        // All entries are applied, as if this member became the leader. The commit index in the log
-        // cannot be used, because it lags behind acknowledged writes.
-        Ok(Self { entries: log.entries, database, position })
+        let v2_store = || {
+            let file = fs::read(state_dir(root).join(snapshot::file_name(log.snapshot)));
+            file.ok().and_then(|file| snapshot::v2_store(&file)).ok_or(EtcdFileError::V2Store)
+        };
+        let members = read_cluster(&database, &log, v2_store).map_err(at(root))?;
+        let entries = log.entries.iter().map(to_log_entry).collect::<Result<_, _>>()?;
+        Ok(Self { database, path, log, entries, members, _replaced: replaced })
     }
 
-    /// Applies the remaining entries to the imported state. Returns the revision.
-    pub(crate) fn replay(self, state: Arc<Lmdb>) -> Result<i64, BackupError> {
-        let FilePosition { index, term } = self.position;
-        let applied = encode_applied(&AppliedState { index, term, ..AppliedState::default() });
+    /// Returns the peer URLs of the other members, including those that the log adds.
+    pub fn peer_urls(&self) -> Vec<String> {
+        let changes = self.entries.iter().filter_map(|entry| MemberChange::from_context(&entry.context));
+        let members = self.members.iter().cloned().chain(changes.map(|change| change.member()));
+        members.filter(|member| member.id != self.log.member_id).flat_map(|member| member.peer_urls).collect()
+    }
+
+    /// Checks that `to` has space for the converted data, and for this many further bytes.
+    pub(super) fn check_space(&self, to: &DataPaths, further: u64) -> Result<(), BackupError> {
+        let further = further + self.entries.iter().map(|entry| entry.weight() as u64).sum::<u64>();
+        // Our records and their index need up to one and a half times the space.
+        if disk_space::check(to, self.database.bytes() / 2 * 3 + further).is_err() {
+            // They may still fit, because records are compressed. Only a trial shows that.
+            let estimate = SizeEstimate::default();
+            import(&self.database, &estimate, &mut |_| {}).map_err(at(&self.path))?;
+            disk_space::check(to, estimate.bytes() + further)?;
+        }
+        Ok(())
+    }
+
+    /// Puts an imported state into etcd mode, at the start of the log. The result is not flushed yet.
+    pub(super) fn begin_log(&self, state: Arc<Lmdb>) -> Result<Replay, BackupError> {
+        let LogPoint { index, term } = self.log.start;
+        let applied = encode_applied(&AppliedState { index, term, configuration: self.members.configuration() });
         state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;
-        let mut replay = Replay::begin(Arc::new(Backend::open(state)?))?;
-        replay.apply(self.entries.into_iter().map(to_log_entry).collect::<Result<_, _>>()?)?;
-        replay.flush()?;
-        Ok(replay.state.store.current_revision())
+        let replay = Replay::begin(Arc::new(Backend::open(state)?))?;
+        replay.state.enter_etcd_mode(&self.members);
+        Ok(replay)
     }
 }
 
-fn open_database(path: &Path) -> Result<(Database<File>, FilePosition), BackupError> {
-    let database = open(path, false)?;
-    let position = position_of_file(&database).map_err(at(path))?;
-    Ok((database, position))
-}
-
-/// Converts an entry. Changes of membership and of members' attributes have no effect, since the
-/// new cluster has other members.
-fn to_log_entry(entry: EtcdEntry) -> Result<LogEntry, BackupError> {
-    let EtcdEntry { kind, term, index, data } = entry;
-    let data = if kind == 0 { request(data).ok_or(BackupError::UnknownEntry { index })? } else { Bytes::new() };
-    Ok(LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() })
-}
-
-/// Converts the data of an entry for our state machine. Returns empty bytes for a request without
-/// effect here, and `None` for an unknown request.
-fn request(data: Bytes) -> Option<Bytes> {
-    let fields = fields(&data)?;
-    // etcd's v2 requests have these two fields. They only set attributes of members and the cluster
-    // version.
-    let is_old = fields.contains(&2) && fields.contains(&3);
-    if is_old || fields.iter().all(|field| HEADERS.contains(field) || WITHOUT_EFFECT.contains(field)) {
-        return Some(Bytes::new());
-    }
-    let mut proposal = Proposal::decode(data.clone()).ok()?;
-    match &mut proposal.command {
-        Command::ClusterVersion(_) | Command::MemberAttributes(_) => return Some(Bytes::new()),
-        // Entries of etcd 3.4 have passwords in plain text, but our state machine expects hashes.
-        Command::Auth(AuthCommand::UserAdd(user)) if !user.password.is_empty() => {
-            user.hashed_password = hashed(&std::mem::take(&mut user.password))?;
+/// Converts an entry, and keeps its bytes. It must be one that this build can apply.
+fn to_log_entry(entry: &EtcdEntry) -> Result<LogEntry, BackupError> {
+    let EtcdEntry { kind, term, index, data } = entry.clone();
+    let converted = match kind {
+        0 if data.is_empty() || Proposal::decode(data.clone()).is_ok() => {
+            Some(LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() })
         }
-        Command::Auth(AuthCommand::UserChangePassword(user)) if !user.password.is_empty() => {
-            user.hashed_password = hashed(&std::mem::take(&mut user.password))?;
+        1 => MemberChange::from_etcd(data).map(|change| change_entry(index, term, change.step(), change.encode_to_vec().into())),
+        _ => None,
+    };
+    converted.ok_or(BackupError::UnknownEntry { index })
+}
+
+/// The reverse of [`to_log_entry`]. `None` if etcd does not know the entry.
+pub(super) fn to_etcd_entry(LogEntry { index, term, kind, data, context }: LogEntry) -> Option<EtcdEntry> {
+    match kind {
+        LogKind::ConfChange => Some(EtcdEntry { kind: 1, term, index, data: MemberChange::from_context(&context)?.to_etcd() }),
+        LogKind::Proposal => {
+            let is_known = data.is_empty() || Proposal::decode(data.clone()).ok()?.command.is_known_to_etcd();
+            is_known.then_some(EtcdEntry { kind: 0, term, index, data })
         }
-        _ => return Some(data),
     }
-    Some(proposal.encode())
-}
-
-fn hashed(password: &str) -> Option<String> {
-    Some(BASE64_STANDARD.encode(bcrypt::hash(password, bcrypt::DEFAULT_COST).ok()?))
-}
-
-/// Returns the field numbers in a protobuf message, or `None` if it is malformed.
-fn fields(mut data: &[u8]) -> Option<Vec<u32>> {
-    let mut fields = Vec::new();
-    while !data.is_empty() {
-        let (field, wire_type) = decode_key(&mut data).ok()?;
-        skip_field(wire_type, field, &mut data, DecodeContext::default()).ok()?;
-        fields.push(field);
-    }
-    Some(fields)
 }

@@ -1,39 +1,54 @@
-//! Creates the data directory of one member of a new etcd cluster.
+//! Creates the data directory of an etcd member: [`export()`] for a new cluster, and
+//! [`export_in_place`] for a member that continues in its cluster.
 //!
 //! ```text
-//! member/snap/db       the data, with the members of the new cluster
+//! member/snap/db       the data, with the members
 //! member/snap/*.snap   a Raft snapshot with the same members
-//! member/wal/*.wal     a log entry for each member
+//! member/wal/*.wal     the ids, the hard state, and the entries after that snapshot
 //! ```
 //!
-//! Everything is written to `member.part`, which is renamed when it is complete. Until then `member`
-//! is a file, so that etcd does not start as an empty member.
+//! For a new cluster, everything is written to `member.part`, which is renamed when it is complete.
+//! Until then `member` is a file, so that etcd does not start as an empty member.
 
 use std::{
     fs::{self, DirBuilder, File},
     io::{BufWriter, Write},
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
 use super::{
     error::{BackupError, at, io_at},
+    etcd_member::to_etcd_entry,
     file::open,
 };
 use crate::offline::{
     new_cluster::NewCluster,
     recovery::{DataPaths, disk_space, survivor::Survivor},
 };
-use quorate_state::etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, member_json};
+use quorate_raft::{AppliedState, HardState, LogPoint, LogStore};
+use quorate_state::{
+    etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, export_member, v2_store},
+    membership::Membership,
+};
 use quorate_storage::{
-    backend::Durable,
+    backend::{Durable, Generation},
     bbolt::{Buckets, measure, write},
-    data_dir::{DataDirError, unchanged::is_vacant},
-    etcd_log::new_member::{FIRST_FILE, first_etcd_log, first_etcd_snapshot},
+    data_dir::{
+        DataDirError, StoredIdentity, check_owner, etcd_files,
+        paths::{log_dir, state_dir},
+        unchanged::is_vacant,
+    },
+    etcd_log::{
+        EtcdLog, snapshot,
+        write::{FIRST_FILE, write_etcd_log},
+    },
 };
 
 /// The text of the placeholder file `member`, which exists until the export is complete.
 const UNFINISHED: &str = "`quorate migrate export` has not finished. Run it again.\n";
+/// etcd reserves this much for the next file of its log when it starts.
+const ETCD_LOG_FILE_BYTES: u64 = 64_000_000;
 
 /// Where the data of an export comes from.
 #[derive(Clone, Debug)]
@@ -74,13 +89,64 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, Backup
             write_database(&paths.data_dir, &database, cluster, |file| export_state(disk.as_ref(), file))?
         }
     };
-    let mut members: Vec<_> = cluster.members.iter().map(|member| (member.id, member_json(member))).collect();
-    members.sort();
-    let log = first_etcd_log(cluster.own, cluster.cluster_id, &members);
-    create_file(&part.join("wal").join(FIRST_FILE), |file| Ok(file.write_all(&log)?))?;
-    let (name, snapshot) = first_etcd_snapshot(&members);
-    create_file(&part.join("snap").join(name), |file| Ok(file.write_all(&snapshot)?))?;
+    let mut members = Membership::default();
+    cluster.members.iter().for_each(|member| members.set(member.clone(), &Generation::default()));
+    let start = LogPoint { index: members.len() as u64, term: 1 };
+    let hard_state = HardState { term: start.term, vote: 0, commit: start.index };
+    let log = EtcdLog { member_id: cluster.own, cluster_id: cluster.cluster_id, hard_state, start, ..EtcdLog::default() };
+    write_log(&log, &members, &part.join("snap"), &part.join("wal"))?;
     [&part.join("snap"), &part.join("wal"), part].into_iter().try_for_each(sync).map(|()| has_ttls)
+}
+
+/// Writes the log, and the snapshot with which it begins.
+fn write_log(log: &EtcdLog, members: &Membership, snap: &Path, wal: &Path) -> Result<(), BackupError> {
+    let applied = AppliedState { index: log.start.index, term: log.start.term, configuration: members.configuration() };
+    if applied.index > 0 {
+        let snapshot = snapshot::encode(&applied, v2_store(members));
+        create_file(&snap.join(snapshot::file_name(log.start)), |file| Ok(file.write_all(&snapshot)?))?;
+    }
+    create_file(&wal.join(FIRST_FILE), |file| Ok(write_etcd_log(log, &applied.configuration, file)?))
+}
+
+/// The result of [`export_in_place`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Exported {
+    /// The directory was etcd's before.
+    Already,
+    /// The directory is now that of this etcd member. It needs an etcd of the cluster version or the next one.
+    Member { id: u64, cluster_version: Option<String> },
+}
+
+/// Makes the directory of a stopped member in etcd mode one of etcd again, with the same ids, hard
+/// state, log and cluster version.
+///
+/// # Errors
+/// If the directory is in use, damaged or not in etcd mode, or the disk lacks space. It is unchanged
+/// then. After a crash it is ours or etcd's, and complete.
+pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
+    let (root, wal_dir) = (&paths.data_dir, paths.wal_dir.as_deref());
+    check_owner(root)?;
+    if etcd_files::settle(root, wal_dir)? {
+        return Ok(Exported::Already);
+    }
+    let member = Survivor::open(paths)?;
+    let (disk, start, last) = (member.state.read()?, member.applied.point(), member.log_state.last.index);
+    let members = Membership::load(disk.as_ref())?;
+    let tail = if start.index < last { member.log.entries(start.index + 1, last + 1, u64::MAX)? } else { Vec::new() };
+    let log_bytes = tail.iter().map(|entry| 2 * entry.weight() as u64).sum::<u64>() + ETCD_LOG_FILE_BYTES;
+    // The entry that ends etcd mode may be in the log, and may be committed.
+    let entries = tail.into_iter().map(to_etcd_entry).collect::<Option<_>>().filter(|_| members.is_etcd_mode());
+    let entries = entries.ok_or_else(|| BackupError::NotInEtcdMode { path: root.display().to_string() })?;
+    let StoredIdentity { member_id, cluster_id, .. } = *member.identity();
+    let log = EtcdLog { member_id, cluster_id, hard_state: member.log_state.hard_state, start, entries, ..EtcdLog::default() };
+    let fill = |file: &mut dyn Buckets| export_member(disk.as_ref(), file);
+    let (bytes, wal) = (measure(fill).map_err(at(root))?, log_dir(root, wal_dir));
+    disk_space::check_files(&[(&state_dir(root), bytes), (&wal, log_bytes)])?;
+    etcd_files::export(root, &wal, |database| {
+        create_file(database, |file| write(file, bytes, fill))?;
+        write_log(&log, &members, &state_dir(root), &wal)
+    })?;
+    Ok(Exported::Member { id: member_id, cluster_version: members.cluster_version().map(str::to_owned) })
 }
 
 /// Creates `member.part` with its folders, and removes that of an interrupted attempt.
@@ -129,7 +195,7 @@ pub(super) fn create_file(
     fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>,
 ) -> Result<(), BackupError> {
     let create = || {
-        let mut file = BufWriter::new(File::create(path)?);
+        let mut file = BufWriter::new(File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?);
         fill(&mut file)?;
         file.flush()?;
         file.get_ref().sync_all()?;

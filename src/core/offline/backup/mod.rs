@@ -8,11 +8,13 @@
 //! | [`contents`] | reads a backup for a live migration |
 //! | [`etcd_member`] | reads a backup, or the directory of an etcd member that does not run |
 //! | [`mod@restore`] | creates a data directory of ours from either of them |
-//! | [`mod@export`] | creates a data directory of etcd from a backup or a directory of ours |
+//! | [`mod@convert`] | makes etcd's directory ours, in place |
+//! | [`mod@export`] | creates a data directory of etcd from a backup or a directory of ours, or makes ours etcd's again |
 //! | [`mod@salvage`] | creates a backup from a damaged directory of ours |
 //! | [`storage_version`] | prepares a data directory of etcd for another version of etcd |
 
 mod contents;
+mod convert;
 mod error;
 mod etcd_member;
 mod export;
@@ -25,9 +27,10 @@ mod storage_version;
 mod tests;
 
 pub use contents::{BackupContents, position, record};
+pub use convert::{convert, needs_conversion};
 pub use error::BackupError;
-pub use etcd_member::Source;
-pub use export::{Export, export};
+pub use etcd_member::{EtcdMember, Source};
+pub use export::{Export, Exported, export, export_in_place};
 pub use file::{hash_kv, status};
 pub use quorate_state::etcd::{FileHash, FileStatus};
 pub use restore::{Restore, restore};

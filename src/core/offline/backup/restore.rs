@@ -16,13 +16,16 @@ use super::{
     etcd_member::{EtcdMember, Source},
 };
 use crate::offline::{
-    new_cluster::{NewCluster, start_log},
-    recovery::{DataPaths, RecoveryError, disk_space},
+    new_cluster::{NewCluster, clear, start_log},
+    recovery::{DataPaths, RecoveryError},
 };
 use quorate_raft::LogPoint;
-use quorate_state::etcd::{Extensions, import};
+use quorate_state::{
+    etcd::{Extensions, import},
+    mvcc::StoredRevisions,
+};
 use quorate_storage::{
-    backend::{Lmdb, SizeEstimate},
+    backend::{Durable, Lmdb, Table, table::meta},
     data_dir::DataDir,
 };
 
@@ -55,22 +58,16 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     let etcd = EtcdMember::open(&wanted.from)?;
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let total = etcd.database.bytes();
-    // Our records and their index need up to one and a half times the space.
-    if disk_space::check(&wanted.to, total / 2 * 3).is_err() {
-        // They may still fit, because records are compressed. Only a trial shows that.
-        let estimate = SizeEstimate::default();
-        import(&etcd.database, &estimate, &mut |_| {}).map_err(at(wanted.from.path()))?;
-        disk_space::check(&wanted.to, estimate.bytes())?;
-    }
-    let dir = DataDir::open(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
-    dir.begin_filling()?;
-    drop(dir.open_state()?);
+    etcd.check_space(&wanted.to, 0)?;
+    let dir = DataDir::begin_filling(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
     let path = dir.new_state_path();
     let state = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
-    let imported = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total));
-    let imported = imported.map_err(at(wanted.from.path()))?;
-    let revision = if etcd.entries.is_empty() { imported } else { etcd.replay(Arc::clone(&state))? };
+    import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)).map_err(at(&etcd.path))?;
+    if !etcd.entries.is_empty() {
+        apply_log(&etcd, &state)?;
+    }
+    let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
     // They are added last, so that they refuse no entry that etcd has accepted.
     extensions.add_to(&(state.clone() as _))?;
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
@@ -84,4 +81,15 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
     dir.end_filling()?;
     Ok(revision)
+}
+
+/// Applies all entries, as if this member became the leader. The commit index in the log cannot be
+/// used, because it lags behind acknowledged writes. Then it removes what belongs to the old cluster.
+fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), BackupError> {
+    let mut replay = etcd.begin_log(Arc::clone(state))?;
+    replay.apply(etcd.entries.clone())?;
+    replay.flush()?;
+    clear(state.as_ref(), Table::Token)?;
+    let rows = [meta::ETCD_MODE, meta::CLUSTER_VERSION, meta::DOWNGRADE];
+    Ok(state.commit(&mut |batch| rows.iter().try_for_each(|row| batch.delete(Table::Meta, row)))?)
 }

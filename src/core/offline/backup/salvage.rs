@@ -7,13 +7,7 @@
 //! 4. Mend the records of deletes from the index, and name the keys whose values are lost.
 //! 5. Export the state.
 
-use std::{
-    fs::{self, Permissions},
-    io::Write,
-    os::unix::fs::PermissionsExt,
-    path::Path,
-    sync::Arc,
-};
+use std::{fs, io::Write, path::Path, sync::Arc};
 
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
@@ -79,8 +73,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
         losses.push(LAST_COMMIT.into());
     }
     if dir.is_guessed {
-        losses
-            .push(format!("state: CURRENT names no file, so {} was read, which may be an incomplete copy", dir.state.display()));
+        losses.push(format!("state: its file is missing, so {} was read, which may be an incomplete copy", dir.state.display()));
     }
     if notes::damage(&from.data_dir).is_ok_and(|reason| reason.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS))) {
         losses.push("state: this member's data has differed from that of the other members, so it may be wrong".into());
@@ -94,7 +87,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
         write(&mut file, bytes, |file| export(disk.as_ref(), file))?;
         Ok(file.write_all(&file.digest())?)
     })?;
-    fs::set_permissions(&part, Permissions::from_mode(0o600)).and_then(|()| fs::rename(&part, path)).map_err(io_at(path))?;
+    fs::rename(&part, path).map_err(io_at(path))?;
     sync(folder)?;
     Ok(Salvaged { revision: StoredRevisions::read(disk.as_ref())?.current, losses })
 }

@@ -11,7 +11,10 @@ use std::{
 };
 
 use super::{error::RecoveryError, survivor::DataPaths};
-use quorate_storage::data_dir::{DataDirError, is_unfinished};
+use quorate_storage::data_dir::{
+    DataDirError, is_unfinished,
+    paths::{log_dir, state_dir},
+};
 
 /// Space needed besides the copy of the state: for lock files, the identity, and pages that LMDB
 /// rewrites.
@@ -42,10 +45,10 @@ pub(crate) fn needed(state: u64) -> u64 {
 /// Checks that there is enough space at `to` for a state of this size in bytes.
 pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
     let root = &to.data_dir;
-    let log = to.wal_dir.clone().unwrap_or_else(|| root.join("log"));
+    let log = log_dir(root, to.wal_dir.as_deref());
     let reclaimable = |folder: &Path| if is_unfinished(root) { bytes_in(folder) } else { Ok(0) };
     let demands = [
-        demand(root, reclaimable(&root.join("state"))?, state + STATE_RESERVE_BYTES)?,
+        demand(root, reclaimable(&state_dir(root))?, state + STATE_RESERVE_BYTES)?,
         demand(to.wal_dir.as_deref().unwrap_or(root), reclaimable(&log)?, LOG_BYTES)?,
     ];
     check_each_file_system(&demands)
@@ -53,7 +56,12 @@ pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
 
 /// Checks that there is enough space for a file of this size in bytes.
 pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> {
-    check_each_file_system(&[demand(path, 0, needed)?])
+    check_files(&[(path, needed)])
+}
+
+/// Like [`check_file`], for several files.
+pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), RecoveryError> {
+    check_each_file_system(&files.iter().map(|(path, needed)| demand(path, 0, *needed)).collect::<Result<Vec<_>, _>>()?)
 }
 
 fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, RecoveryError> {
@@ -159,12 +167,11 @@ mod tests {
     #[test]
     fn files_of_an_interrupted_attempt_are_counted() {
         let root = tempfile::tempdir().unwrap();
-        let dir = DataDir::open(root.path(), None).unwrap();
-        dir.begin_filling().unwrap();
-        assert_eq!(bytes_in(&root.path().join("state")).unwrap(), 0);
-        fs::write(root.path().join("state/000001.mdb"), vec![1; 1 << 20]).unwrap();
-        fs::File::open(root.path().join("state/000001.mdb")).unwrap().sync_all().unwrap();
-        assert!(bytes_in(&root.path().join("state")).unwrap() >= 1 << 20);
+        let _dir = DataDir::open(root.path(), None).unwrap();
+        assert_eq!(bytes_in(&root.path().join("member/snap")).unwrap(), 0);
+        fs::write(root.path().join("member/snap/000001.mdb"), vec![1; 1 << 20]).unwrap();
+        fs::File::open(root.path().join("member/snap/000001.mdb")).unwrap().sync_all().unwrap();
+        assert!(bytes_in(&root.path().join("member/snap")).unwrap() >= 1 << 20);
         assert_eq!(bytes_in(&root.path().join("absent")).unwrap(), 0);
     }
 

@@ -25,7 +25,10 @@ use crate::{
 use quorate_state::mvcc::StoredRevisions;
 use quorate_storage::{
     backend::{Durable, Table},
-    data_dir::{DataDir, DataDirError, is_unfinished, unchanged::is_vacant},
+    data_dir::{
+        DataDir, DataDirError, is_unfinished,
+        unchanged::{ReadOnlyDir, is_vacant},
+    },
 };
 
 /// Estimated growth of the state, in bytes for each byte of log that is applied.
@@ -123,8 +126,7 @@ pub(super) fn rebuild_in_steps(
     if dry_run {
         return Ok(rebuilt);
     }
-    let dir = DataDir::open(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
-    dir.begin_filling()?;
+    let dir = DataDir::begin_filling(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
     done(Step::Begun)?;
     rebuilt.revision = Some(fill(wanted, &survivor, &cluster, &dir, done)?);
     dir.set_identity(cluster.cluster_id, cluster.own, &wanted.name)?;
@@ -141,7 +143,6 @@ fn fill(
     dir: &DataDir,
     done: &mut dyn FnMut(Step) -> Result<(), RecoveryError>,
 ) -> Result<i64, RecoveryError> {
-    drop(dir.open_state()?);
     let path = dir.new_state_path();
     let copy = survivor.copy_state(&path)?;
     let point = survivor.log_state.last;
@@ -184,15 +185,12 @@ fn is_complete(wanted: &Rebuild, cluster: &NewCluster, dry_run: bool) -> Result<
     if !quorate_storage::data_dir::is_used(root) {
         return Err(DataDirError::NotEmpty { path: path() }.into());
     }
-    let dir = DataDir::open(root, wanted.to.wal_dir.as_deref())?;
-    match dir.identity()? {
-        Some(found) if (found.cluster_id, found.member_id) == (cluster.cluster_id, cluster.own) => {
-            if !dry_run {
-                dir.end_filling()?;
-            }
-            Ok(true)
-        }
-        Some(found) => Err(RecoveryError::Other { path: path(), cluster: found.cluster_id, member: found.member_id }),
-        None => Err(DataDirError::NotEmpty { path: path() }.into()),
+    let found = ReadOnlyDir::open(root)?.identity().clone();
+    if (found.cluster_id, found.member_id) != (cluster.cluster_id, cluster.own) {
+        return Err(RecoveryError::Other { path: path(), cluster: found.cluster_id, member: found.member_id });
     }
+    if !dry_run {
+        DataDir::open(root, wanted.to.wal_dir.as_deref())?.end_filling()?;
+    }
+    Ok(true)
 }

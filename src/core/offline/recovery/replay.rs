@@ -27,7 +27,9 @@ pub(crate) struct Replay {
 impl Replay {
     pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, RecoveryError> {
         let state = SharedState::load(Arc::clone(&backend))?;
-        let applier = Applier::open(state.clone())?;
+        let mut applier = Applier::open(state.clone())?;
+        // The member's own limit is not known here. It may have accepted any learner.
+        applier.etcd_settings.learners_max = u64::MAX;
         Ok(Self { state, applier, bytes: 0, backend })
     }
 

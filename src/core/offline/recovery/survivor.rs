@@ -18,7 +18,7 @@ use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogSto
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{Backend, Durable, Lmdb},
-    data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
+    data_dir::{DataDirError, StoredIdentity, notes, paths::stored_log_dir, unchanged::ReadOnlyDir},
     wal::EngineLog,
 };
 
@@ -93,7 +93,7 @@ pub(crate) fn open_log(
     scratch: &Path,
     applied: &AppliedState,
 ) -> Result<(Arc<EngineLog>, LogState), RecoveryError> {
-    let folder = place.wal_dir.clone().unwrap_or_else(|| place.data_dir.join("log"));
+    let folder = stored_log_dir(&place.data_dir, place.wal_dir.as_deref());
     let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
     if log.state()?.is_empty() {
         let (log, data_dir) = (folder.display().to_string(), place.data_dir.display().to_string());

@@ -230,7 +230,7 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
     let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1; 5], commit: 4, applied: 4 }]);
     let dir = &places[0].data_dir;
     {
-        let log = EngineLog::open(&dir.join("log")).unwrap();
+        let log = EngineLog::open(&dir.join("member/wal")).unwrap();
         let data = Proposal { id: 9, author: Default::default(), command: command(9) }.encode();
         let entry = LogEntry { index: 9, term: 1, kind: LogKind::Proposal, data, context: Bytes::new() };
         log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
@@ -418,7 +418,7 @@ fn removed_members_cannot_force_a_new_cluster() {
 #[test]
 fn start_and_recovery_report_a_lost_log_alike() {
     let (_root, places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 }]);
-    for entry in fs::read_dir(places[0].data_dir.join("log")).unwrap() {
+    for entry in fs::read_dir(places[0].data_dir.join("member/wal")).unwrap() {
         fs::remove_file(entry.unwrap().path()).unwrap();
     }
     let recovered = Survivor::open(&places[0]).err().unwrap().to_string();

@@ -141,7 +141,9 @@ impl Change {
                 // The other steps only copy data, and are not logged.
                 _ => return None,
             },
+            Command::EndEtcdMode => Self::plain("migrate finish"),
             Command::LeaseCheckpoint(_)
+            | Command::Nothing
             | Command::LeaseExpire(_)
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
@@ -226,7 +228,7 @@ impl Change {
                 change
             }
             // Logins are logged by the login itself, which also sees failed attempts.
-            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) => return None,
+            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => return None,
         })
     }
 

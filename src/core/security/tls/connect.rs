@@ -46,6 +46,7 @@ pub struct Connector {
     /// TLS configuration and host name.
     tls: Option<(Arc<ClientTls>, String)>,
     tcp_timeout: Option<Duration>,
+    offers_http_2: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -84,12 +85,17 @@ impl Connector {
         } else {
             None
         };
-        Ok(Self { target, tls, tcp_timeout: None })
+        Ok(Self { target, tls, tcp_timeout: None, offers_http_2: true })
     }
 
     /// Limits the TCP handshake, but not the TLS handshake after it.
     pub(crate) fn with_tcp_timeout(self, timeout: Duration) -> Self {
         Self { tcp_timeout: Some(timeout), ..self }
+    }
+
+    /// Does not offer HTTP/2 in the TLS handshake. etcd's peer port would choose it, and then fail.
+    pub(crate) fn with_http_1(self) -> Self {
+        Self { offers_http_2: false, ..self }
     }
 
     /// Returns the URI for requests over this connection.
@@ -133,7 +139,10 @@ impl Connector {
             }
         };
         let Some((tls, host)) = &self.tls else { return Ok(Stream::Plain(socket)) };
-        let (config, name) = tls.config_for(host);
+        let (mut config, name) = tls.config_for(host);
+        if !self.offers_http_2 {
+            Arc::make_mut(&mut config).alpn_protocols.clear();
+        }
         match TlsConnector::from(config).connect(name, socket).await {
             Ok(stream) => Ok(Stream::Tls(Box::new(stream.into()))),
             Err(error) => Err(handshake_failed(&error)),

@@ -7,13 +7,14 @@
 //! - **Renewal.** A log entry renews a token if it is used and was last renewed before the newest
 //!   mark. So a token in use stays valid on all members. It causes at most one entry per quarter of
 //!   the lifetime.
+//!   In etcd mode there is no such entry, and each member renews tokens for itself.
 //! - **Expiry.** Tokens that were renewed before a mark expire 5/4 lifetimes after it.
 //!
 //! An unused token expires after 1 to 1.5 lifetimes. The members' wall clocks need not agree. A
 //! member that restarts has no marks at first, so tokens live longer there, never shorter.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::{Duration, Instant},
 };
 
@@ -40,6 +41,8 @@ struct State {
     /// When this member had applied which index, the oldest first.
     marks: VecDeque<(Instant, u64)>,
     in_use: BTreeSet<TokenDigest>,
+    /// When tokens were last renewed for this member alone.
+    renewed_here: BTreeMap<TokenDigest, Instant>,
 }
 
 impl TokenExpiry {
@@ -62,6 +65,12 @@ impl TokenExpiry {
             state.marks.pop_front();
         }
         state.marks.push_back((now, index));
+        state.renewed_here.retain(|_, renewed| now < *renewed + self.expires_after);
+    }
+
+    /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
+    pub(crate) fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
+        self.state.lock().renewed_here.extend(tokens.into_iter().map(|digest| (digest, now)));
     }
 
     /// Returns the last index whose tokens have expired, or 0.
@@ -78,7 +87,7 @@ impl TokenExpiry {
     /// is the index of the entry that issued or last renewed it.
     pub(crate) fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
         let mut state = self.state.lock();
-        if renewed <= self.expired_in(&state, now) {
+        if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
             return false;
         }
         let is_due = state.marks.back().is_some_and(|(_, index)| renewed <= *index);

@@ -75,7 +75,7 @@ impl SpaceQuota {
         let Ok(quota) = u64::try_from(self.bytes) else { return Ok(()) };
         let sizes = self.durable.sizes().map_err(|error| error.to_string())?;
         // Pages in use that the space quota does not charge are left out.
-        let allocated = sizes.allocated.saturating_sub(sizes.in_use - sizes.charged);
+        let allocated = sizes.allocated.saturating_sub(sizes.in_use.saturating_sub(sizes.charged));
         let grown = self.durable.grown_under_reader();
         if grown == 0 || allocated <= quota {
             return Ok(());

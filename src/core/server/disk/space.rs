@@ -1,6 +1,7 @@
 //! Space for new data: the space quota, the disk, and the end of the NOSPACE alarm.
 //!
 //! The space quota counts the pages in use, or the size of the same data in etcd if that is smaller.
+//! In etcd mode it always counts the size in etcd, so that the data fits when etcd takes over again.
 //!
 //! | limit | effect | ends |
 //! |---|---|---|
@@ -13,7 +14,7 @@ use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 
 use crate::server::handle::ServerHandle;
 use quorate_state::{alarm::AlarmKind, mvcc::KeptDeletes};
-use quorate_storage::backend::BackendError;
+use quorate_storage::backend::{BackendError, Sizes};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the space quota above which a warning is logged, and below which the alarm ends.
@@ -41,7 +42,7 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
     // The task is cancelled only when the member stops.
     let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(KeptDeletes::default()))?;
     let sizes = server.flush.disk_sizes();
-    let estimate = if sizes.charged < sizes.in_use { kept.in_etcd } else { kept.in_pages };
+    let estimate = if sizes.charged == sizes.in_use { kept.in_pages } else { kept.in_etcd };
     Ok(estimate.min(server.limits.space_quota() as usize))
 }
 
@@ -49,9 +50,9 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
 pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
-        let (in_use, usable) = (server.flush.disk_sizes().in_use, server.flush.usable_bytes());
+        let (Sizes { in_use, charged, .. }, usable) = (server.flush.disk_sizes(), server.flush.usable_bytes());
         // The first condition needs no read.
-        if in_use as f64 >= WARN_ABOVE * server.limits.space_quota() as f64 && quota_used(&server).await >= WARN_ABOVE {
+        if charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64 && quota_used(&server).await >= WARN_ABOVE {
             tracing::warn!(
                 in_use,
                 quota = server.limits.space_quota(),

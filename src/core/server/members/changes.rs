@@ -6,11 +6,7 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use bytes::Bytes;
-use prost::Message;
-
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
-use quorate_raft::MembershipChange;
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
     refusal::Refusal,
@@ -56,8 +52,7 @@ pub(crate) async fn add_member(server: &ServerHandle, peer_urls: Vec<String>, is
     }
     let id = added_member_id(&peer_urls, server.clock.unix_millis() / 1000);
     let member = Member { id, peer_urls, is_learner, ..Member::default() };
-    let step = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
-    change_members(server, step, MemberChange::new(Operation::Add, member.clone())).await?;
+    change_members(server, MemberChange::new(Operation::Add, member.clone())).await?;
     Ok(member)
 }
 
@@ -76,7 +71,7 @@ pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), 
         return Err(ChangeError::Unhealthy);
     }
     let change = MemberChange::new(Operation::Remove, Member { id, ..Member::default() });
-    let outcome = change_members(server, MembershipChange::Remove(id), change).await;
+    let outcome = change_members(server, change).await;
     // If this member removes itself, it may be stopped before it has applied the removal. That is a
     // success.
     let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
@@ -158,18 +153,10 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
         return Err(Refusal::NotEnoughStarted.into());
     }
     let change = MemberChange::new(Operation::Promote, Member { id, ..Member::default() });
-    change_members(server, MembershipChange::AddVoter(id), change).await
+    change_members(server, change).await
 }
 
-async fn change_members(server: &ServerHandle, step: MembershipChange, mut change: MemberChange) -> Result<(), ChangeError> {
-    let limits = &server.limits;
-    (change.learners_max, change.strict) = (limits.learners_max, limits.strict_reconfig);
-    let queue = |id| {
-        change.proposal = id;
-        let context = Bytes::from(change.encode_to_vec());
-        server.check_size(&context)?;
-        server.node.queue_change(id, step, context)
-    };
-    server.outcome_of(None, queue).await??;
+async fn change_members(server: &ServerHandle, change: MemberChange) -> Result<(), ChangeError> {
+    server.propose_change(change).await??;
     Ok(())
 }

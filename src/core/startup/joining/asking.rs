@@ -30,9 +30,9 @@ pub(crate) struct KnownMember {
 }
 
 impl KnownMember {
-    /// Returns whether the member has ever started.
+    /// Returns whether the member has ever started. etcd gives a founder its name before that.
     pub(crate) fn has_started(&self) -> bool {
-        !self.name.is_empty() || !self.client_urls.is_empty()
+        !self.client_urls.is_empty()
     }
 }
 

@@ -14,7 +14,7 @@ use crate::{
     limits::CLUSTER_VERSION,
     server::Identity,
 };
-use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions};
+use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions, member_id};
 
 /// Identity of this member in its cluster, and all members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,6 +110,15 @@ pub(crate) fn refuse_used_id(config: &ServerConfig, identity: Identity, answer: 
             Err(JoinError::Removed { id: identity.member_id, name, asked, cluster_id, peer_urls: peer_urls.clone() })
         }
         None => {
+            // The member may have been added later, with another id.
+            let has_token = |member: &KnownMember| member.id == member_id(&member.peer_urls, &config.initial_cluster_token);
+            let is_own =
+                |member: &&KnownMember| member.has_started() && member.peer_urls.iter().any(|url| peer_urls.contains(url));
+            if let Some(own) = answer.members.iter().find(is_own)
+                && (cluster_id == identity.cluster_id || answer.members.iter().any(has_token))
+            {
+                return Err(already_started(config, own, answer));
+            }
             let waits = |member: &KnownMember| !member.has_started() && member.peer_urls == *peer_urls;
             if answer.members.iter().any(waits) {
                 let cluster_id = format!("{cluster_id:x}");
@@ -162,7 +171,7 @@ mod tests {
     }
 
     fn known(id: u64, name: &str, ports: &[u16]) -> KnownMember {
-        KnownMember { id, name: name.into(), peer_urls: urls(ports), client_urls: Vec::new() }
+        KnownMember { id, name: name.into(), peer_urls: urls(ports), client_urls: urls(if name.is_empty() { &[] } else { &[9] }) }
     }
 
     fn answer(members: Vec<KnownMember>) -> Answer {
@@ -266,6 +275,15 @@ mod tests {
         let removed = Answer { was_removed: true, ..answer(vec![known(7, "m2", &[2])]) };
         assert!(matches!(check(&removed), Err(JoinError::Removed { id: 9, .. })));
         assert_eq!(check(&answer(vec![known(7, "m2", &[2])])), Ok(()));
+    }
+
+    #[test]
+    fn member_that_was_added_later_does_not_found_a_second_cluster() {
+        let config = config(&[&[1], &[2]]);
+        let founder = known(member_id(&urls(&[2]), &config.initial_cluster_token), "m2", &[2]);
+        let running = answer(vec![founder, known(5, "m1", &[1])]);
+        let refused = refuse_used_id(&config, Identity { cluster_id: 0xaa, member_id: 9 }, &running);
+        assert!(matches!(refused, Err(JoinError::AlreadyStarted { id: 5, .. })), "{refused:?}");
     }
 
     /// Regression: such members were refused as long as a member of the old cluster ran at the same

@@ -21,13 +21,17 @@ mod matching;
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::{
     discovery::{self, DiscoveryError},
     error::{JoinError, ServeError},
     new_member::NewMember,
+    ports::BoundPorts,
 };
 use crate::{
     config::{ClusterSource, ServerConfig, SrvDiscovery},
+    peer,
     server::Identity,
 };
 use quorate_state::membership::member_id;
@@ -36,18 +40,45 @@ use quorate_state::membership::member_id;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many answers may lack this member before joining fails.
 const ANSWERS_WITHOUT_THIS_MEMBER_MAX: u32 = 4;
+/// For how many heartbeat intervals the only member of a new cluster waits for calls of an earlier one.
+const CALLS_AWAITED_HEARTBEATS: u32 = 3;
 /// Pause between two rounds of queries.
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Determines the identity of a member with a new data directory, and its cluster.
 pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
     let listed = listed(config).await?;
-    if config.join_existing {
-        return Ok(join(&listed).await?);
-    }
-    let member = NewMember::from_flags(&listed)?;
-    refuse_used_id(&listed, member.identity).await?;
-    Ok(member)
+    let others = listed.initial_cluster.iter().filter(|other| other.name != config.name);
+    let urls: Vec<_> = others.flat_map(|other| other.peer_urls.clone()).collect();
+    let found = async {
+        if config.join_existing {
+            return Ok(join(&listed).await?);
+        }
+        Ok(found_or_join(&listed, NewMember::from_flags(&listed)?).await?)
+    };
+    Ok(tokio::try_join!(refuse_etcd_peers(config, &urls), found)?.1)
+}
+
+/// Refuses to start while etcd runs at one of these peer URLs.
+pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) -> Result<(), ServeError> {
+    let tls = super::tls_files::peer_calls(config)?;
+    let answers = join_all(urls.iter().map(|url| peer::runs_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref()))).await;
+    let etcd = urls.iter().zip(answers).find(|(_, runs_etcd)| *runs_etcd);
+    etcd.map_or(Ok(()), |(url, _)| Err(JoinError::PeerRunsEtcd { url: url.clone() }.into()))
+}
+
+/// Refuses to start a cluster with one member while members of a cluster with the same id call it.
+///
+/// The first member of a cluster often keeps the flags of its first start, which name no other
+/// member. Without its data it would serve an empty store beside the others.
+pub(crate) async fn refuse_running_cluster(config: &ServerConfig, own: Identity, ports: &BoundPorts) -> Result<(), JoinError> {
+    let (id, cluster_id, data_dir) = (own.member_id, own.cluster_id, config.data_dir.display().to_string());
+    let called = tokio::time::timeout(
+        config.heartbeat_interval.max(peer::RETRY_PAUSE_REFUSED) * CALLS_AWAITED_HEARTBEATS,
+        ports.called_by(cluster_id),
+    )
+    .await;
+    if called.is_ok() { Err(JoinError::StillCalled { id, cluster_id, data_dir }) } else { Ok(()) }
 }
 
 /// Returns the peer URLs of the other members, for a member that has joined but not applied them
@@ -86,27 +117,36 @@ async fn listed_by_dns(config: &ServerConfig, from: &SrvDiscovery) -> Result<Ser
     Ok(ServerConfig { initial_cluster, ..config.clone() })
 }
 
-/// Refuses to start a new cluster if another member knows this one's id as used.
+/// Returns `founder`, or a member that joins if the other founders have begun without it. Refuses
+/// to start if another member knows this one's id as used.
 ///
 /// Members that do not answer in time are asked once more, with a longer timeout. Unreachable
 /// members are not waited for: when a cluster starts for the first time, they are not running yet.
 /// If one of them knew this member with other data, `peer/directories.rs` detects that when they
 /// connect.
-async fn refuse_used_id(config: &ServerConfig, identity: Identity) -> Result<(), JoinError> {
-    if config.initial_cluster.len() < 2 {
-        return Ok(());
-    }
+async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewMember, JoinError> {
+    let identity = founder.identity;
     for limit in [asking::QUERY_TIMEOUT, asking::SLOW_QUERY_TIMEOUT] {
         let round = asking::round(config, identity.member_id, limit).await;
         for answer in &round.answers {
             matching::refuse_used_id(config, identity, answer)?;
+        }
+        // Their first entries may differ from this member's, after a conversion or a restore. etcd
+        // stores the names of founders before they start.
+        let has_begun = |answer: &&asking::Answer| {
+            let own = answer.members.iter().find(|member| member.id == identity.member_id);
+            answer.cluster_id == identity.cluster_id && own.is_some_and(|own| answer.term > 1 || !own.name.is_empty())
+        };
+        if let Some(answer) = round.answers.iter().find(has_begun) {
+            let peers = peers_of(&answer.members, identity.member_id);
+            return Ok(NewMember { identity, members: Vec::new(), peers, term: answer.term });
         }
         if !round.is_unfinished {
             break;
         }
         tracing::warn!(unanswered = ?round.failures, "some members did not answer whether this member was started before");
     }
-    Ok(())
+    Ok(founder)
 }
 
 /// Finds this member in the cluster that it joins.

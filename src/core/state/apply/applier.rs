@@ -11,20 +11,22 @@ use quorate_proto::{
 use super::{
     super::{
         alarm::AlarmKind,
-        auth::{AuthCommand, Author},
-        membership::{FormatChange, Member, MemberChange, Operation, TREE_TABLE_FORMAT, quorum},
+        auth::{AuthCommand, Author, has_keys},
+        lease::LEASE_TTL_SECS_MAX,
+        membership::{FormatChange, Member, MemberChange, Membership, Operation, TREE_TABLE_FORMAT, quorum},
         mvcc::{RevisionChanges, View, WriteTxn, WriterDisk},
         refusal::Refusal,
         tree::{TreeWrite, old_format},
     },
     command::{Command, Proposal, UnknownCommand},
+    etcd_mode::EtcdSettings,
     kv, migration,
     outcome::{Applied, Effect, OpReply, Reply},
     reads::Reads,
     shared_state::SharedState,
     tree, txn,
 };
-use quorate_raft::{AppliedState, Committed, Configuration, EntryKind, MembershipChange};
+use quorate_raft::{AppliedState, Committed, Configuration, EntryKind};
 use quorate_storage::backend::{BackendError, Durable, DurableRead, Generation, State, Table, table::meta};
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.
@@ -60,6 +62,7 @@ pub struct Applier {
     state: SharedState,
     applied: AppliedState,
     disk: WriterDisk,
+    pub etcd_settings: EtcdSettings,
 }
 
 impl Applier {
@@ -67,7 +70,7 @@ impl Applier {
     pub fn open(state: SharedState) -> Result<Self, BackendError> {
         let disk = state.store.backend().state().durable.read()?;
         let applied = read_applied(disk.as_ref())?;
-        Ok(Self { state, applied, disk: WriterDisk::default() })
+        Ok(Self { state, applied, disk: WriterDisk::default(), etcd_settings: EtcdSettings::default() })
     }
 
     /// The last applied entry, with the configuration.
@@ -130,10 +133,17 @@ impl Applier {
         let applied = match entry.kind {
             EntryKind::Proposal if entry.data.is_empty() => Applied::nothing(),
             EntryKind::Proposal => {
-                let proposal = Proposal::decode(entry.data.clone()).map_err(|error| Fault::Unknown(error, entry.index))?;
+                let mut proposal = Proposal::decode(entry.data.clone()).map_err(|error| Fault::Unknown(error, entry.index))?;
+                proposal.command.hash_password(proposal.id, entry.index);
                 let mut reads = reads(proposal.id);
                 let before = self.state.store.current_revision();
                 let mut done = self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
+                if done.outcome.is_err()
+                    && self.is_etcd_mode_before("3.7")
+                    && let Some(writes) = proposal.command.without_ranges()
+                {
+                    done = self.command(&writes, &proposal.author, entry, &mut reads)?;
+                }
                 // A step of a migration adds any number of revisions, without watch events.
                 if !matches!(proposal.command, Command::Migration(_)) {
                     let added = self.state.store.current_revision() - before;
@@ -164,9 +174,23 @@ impl Applier {
         self.disk.close();
     }
 
+    fn is_etcd_mode_before(&self, version: &str) -> bool {
+        let members = self.state.members.read();
+        members.is_etcd_mode() && members.is_before(version)
+    }
+
+    fn check_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
+        match command {
+            Command::LeaseRevoke(revoke) if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) => {
+                Ok(())
+            }
+            _ => self.state.check_command_permission(author, command),
+        }
+    }
+
     /// Applies the command of an entry.
     fn command(&mut self, command: &Command, author: &Author, entry: &Committed, reads: &mut Reads) -> Result<Applied, Fault> {
-        let allowed = self.alarms_allow(command).and_then(|()| self.state.check_command_permission(author, command));
+        let allowed = self.alarms_allow(command).and_then(|()| self.check_permission(author, command));
         if let Err(refusal) = allowed.and_then(|()| self.migration_allows(command)) {
             return Ok(Applied::refused(refusal));
         }
@@ -219,11 +243,19 @@ impl Applier {
                 Ok(changed.map_or_else(Applied::refused, |()| Applied::nothing()))
             }
             Command::Format(change) => self.raise_format(change),
+            Command::Nothing => Ok(Applied::nothing()),
+            Command::EndEtcdMode => {
+                self.state.members.write().set_etcd_mode(false, &self.state.generation());
+                Ok(Applied::nothing())
+            }
             Command::ClusterOrigin(origin) => {
                 self.state.members.write().set_origin(origin.id, &self.state.generation());
                 Ok(Applied::done(Reply::Done, Vec::new()))
             }
-            Command::MemberUpdate(request) => Ok(self.member_update(request.id, &request.peer_ur_ls)),
+            Command::MemberUpdate(request) => {
+                let member = Member { id: request.id, peer_urls: request.peer_ur_ls.clone(), ..Member::default() };
+                Ok(self.change_member(&MemberChange::new(Operation::Update, member)))
+            }
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
             Command::Migration(step) => {
                 // The step may add keys to ranges that the writer remembers as empty.
@@ -276,7 +308,7 @@ impl Applier {
     /// Refuses changes by clients while data comes from another cluster. Logins are allowed.
     fn migration_allows(&self, command: &Command) -> Result<(), Refusal> {
         let changes = match command {
-            Command::Auth(change) => !matches!(change, AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_)),
+            Command::Auth(change) => !change.is_about_tokens(),
             Command::Put(_)
             | Command::DeleteRange(_)
             | Command::Txn(_)
@@ -294,9 +326,12 @@ impl Applier {
 
     fn auth(&self, change: &AuthCommand, author: &Author, index: u64) -> Applied {
         let revision = self.state.store.current_revision();
-        match self.state.auth.apply(change, author, index, &self.state.generation()) {
+        match self.state.auth.apply(change, author, index, self.state.is_etcd_mode(), &self.state.generation()) {
             Ok(()) if matches!(change, AuthCommand::TokenIssue(_)) => {
                 Applied::done(Reply::TokenIssued { revision, index }, Vec::new())
+            }
+            Ok(()) if matches!(change, AuthCommand::Login(_)) => {
+                Applied::done(Reply::TokenIssued { revision, index: index - 1 }, Vec::new())
             }
             Ok(()) if matches!(change, AuthCommand::TokenRenew(_)) => Applied::done(Reply::Done, Vec::new()),
             Ok(()) => {
@@ -385,7 +420,13 @@ impl Applier {
     }
 
     fn lease_grant(&self, request: &LeaseGrantRequest) -> Applied {
-        let (id, ttl_secs) = (request.id, request.ttl);
+        let (id, mut ttl_secs) = (request.id, request.ttl);
+        if self.state.is_etcd_mode() {
+            if ttl_secs > LEASE_TTL_SECS_MAX {
+                return Applied::refused(Refusal::LeaseTtlTooLarge);
+            }
+            ttl_secs = ttl_secs.max(self.etcd_settings.lease_ttl_secs_min);
+        }
         if !self.state.lessor.write().grant(id, ttl_secs, &self.state.generation()) {
             return Applied::refused(Refusal::LeaseExists);
         }
@@ -450,56 +491,40 @@ impl Applier {
         configuration.has(member) && others.count() >= quorum(configuration.voters.len())
     }
 
-    /// Changes the peer URLs of a member.
-    fn member_update(&self, id: u64, peer_urls: &[String]) -> Applied {
-        let mut members = self.state.members.write();
-        let Some(member) = members.get(id).cloned() else { return Applied::refused(Refusal::MemberNotFound) };
-        if members.uses_any(peer_urls, id) {
-            return Applied::refused(Refusal::PeerUrlExists);
-        }
-        members.set(Member { peer_urls: peer_urls.to_vec(), ..member }, &self.state.generation());
-        Applied::done(Reply::Done, vec![Effect::MembersChanged])
-    }
-
     /// Applies a membership change. If it is refused, the configuration stays the same.
     fn conf_change(&mut self, entry: &Committed) -> Result<Applied, Fault> {
-        let change = MemberChange::from_context(&entry.data).ok_or(Fault::NoMember(entry.index))?;
-        let mut applied = match self.change_member(&change) {
-            Ok(effects) => Applied::done(Reply::Done, effects),
-            Err(refusal) => Applied::refused(refusal),
-        };
+        let mut change = MemberChange::from_context(&entry.data).ok_or(Fault::NoMember(entry.index))?;
+        if !change.etcd_data.is_empty() {
+            // A member that joins may get the whole log of a converted cluster instead of a snapshot.
+            if entry.index == 1 {
+                self.state.enter_etcd_mode(&Membership::default());
+            }
+            change.learners_max = self.etcd_settings.learners_max;
+        }
+        let mut applied = self.change_member(&change);
+        let accepted = applied.outcome.is_ok() && change.operation() != Operation::Update;
+        if accepted {
+            self.applied.configuration = self.applied.configuration.after(change.step());
+        }
         applied.id = change.proposal;
-        let configuration = self.applied.configuration.clone();
-        applied.effects.push(Effect::ConfChange { index: entry.index, accepted: applied.outcome.is_ok(), configuration });
+        applied.effects.push(Effect::ConfChange {
+            index: entry.index,
+            accepted,
+            configuration: self.applied.configuration.clone(),
+        });
         Ok(applied)
     }
 
-    fn change_member(&mut self, change: &MemberChange) -> Result<Vec<Effect>, Refusal> {
-        let mut members = self.state.members.write();
-        members.check(change)?;
-        let generation = self.state.generation();
-        let member = change.member();
-        let id = member.id;
-        let (step, effect) = match change.operation() {
-            Operation::Bootstrap | Operation::Add => {
-                let is_learner = member.is_learner;
-                members.set(member, &generation);
-                let step = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
-                (step, Effect::MembersChanged)
-            }
-            Operation::Promote => {
-                let learner = members.get(id).cloned().expect("looked at by the check");
-                members.set(Member { is_learner: false, ..learner }, &generation);
-                (MembershipChange::AddVoter(id), Effect::MembersChanged)
-            }
-            Operation::Remove => {
-                members.remove(id, &generation);
-                self.state.alarms.write().disarm(AlarmKind::Damaged, id, &generation);
-                (MembershipChange::Remove(id), Effect::MemberRemoved { member: id })
-            }
-        };
-        self.applied.configuration = self.applied.configuration.after(step);
-        Ok(vec![effect])
+    fn change_member(&self, change: &MemberChange) -> Applied {
+        let (generation, member) = (self.state.generation(), change.member().id);
+        if let Err(refusal) = self.state.members.write().apply(change, &generation) {
+            return Applied::refused(refusal);
+        }
+        if change.operation() != Operation::Remove {
+            return Applied::done(Reply::Done, vec![Effect::MembersChanged]);
+        }
+        self.state.alarms.write().disarm(AlarmKind::Damaged, member, &generation);
+        Applied::done(Reply::Done, vec![Effect::MemberRemoved { member }])
     }
 }
 

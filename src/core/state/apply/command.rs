@@ -26,6 +26,7 @@ use super::super::{
     membership::FormatChange,
     tree::TreeWrite,
 };
+use super::V2Request;
 use crate::prefix_quota::PrefixQuotaChange;
 
 /// A replicated command with its origin.
@@ -64,6 +65,10 @@ pub enum Command {
     Quota(PrefixQuotaChange),
     Downgrade(DowngradeInfoSetRequest),
     Format(FormatChange),
+    /// An entry of etcd that changes nothing, such as a read of users.
+    Nothing,
+    /// Ends etcd mode.
+    EndEtcdMode,
 }
 
 /// Expires a lease, on behalf of the leader of `term`. An entry in another term has no effect: a
@@ -108,6 +113,8 @@ impl Command {
             Self::Quota(_) => "QuotaSet",
             Self::Downgrade(_) => "DowngradeInfoSet",
             Self::Format(_) => "FormatSet",
+            Self::Nothing => "Nothing",
+            Self::EndEtcdMode => "EtcdModeEnd",
         }
     }
 
@@ -127,7 +134,8 @@ impl Command {
         }
     }
 
-    fn tag(&self) -> u32 {
+    /// The field number of the operation.
+    pub(super) fn tag(&self) -> u32 {
         match self {
             Self::Put(_) => 4,
             Self::DeleteRange(_) => 5,
@@ -146,6 +154,8 @@ impl Command {
             Self::Tree(_) => 20_007,
             Self::Quota(_) => 20_008,
             Self::Format(_) => 20_009,
+            Self::EndEtcdMode => 20_010,
+            Self::Nothing => 1013,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
         }
@@ -170,6 +180,7 @@ impl Command {
             Self::Migration(m) => Message::encoded_len(m),
             Self::Tree(m) => Message::encoded_len(m),
             Self::Format(m) => Message::encoded_len(m),
+            Self::Nothing | Self::EndEtcdMode => 0,
             Self::Quota(m) => Message::encoded_len(m),
             Self::Downgrade(m) => Message::encoded_len(m),
             Self::Auth(command) => auth_body(command).encoded_len(),
@@ -194,6 +205,7 @@ impl Command {
             Self::Migration(m) => m.encode_raw(out),
             Self::Tree(m) => m.encode_raw(out),
             Self::Format(m) => m.encode_raw(out),
+            Self::Nothing | Self::EndEtcdMode => {}
             Self::Quota(m) => m.encode_raw(out),
             Self::Downgrade(m) => m.encode_raw(out),
             Self::Auth(command) => auth_body(command).encode_to(out),
@@ -219,6 +231,9 @@ impl Command {
             20_007 => Self::Tree(Message::decode(body)?),
             20_008 => Self::Quota(Message::decode(body)?),
             20_009 => Self::Format(Message::decode(body)?),
+            20_010 => Self::EndEtcdMode,
+            // A range, reads of users and roles, and an entry for etcd's tests.
+            3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
@@ -229,6 +244,7 @@ fn auth_tag(command: &AuthCommand) -> u32 {
     match command {
         AuthCommand::Enable(_) => 1000,
         AuthCommand::Disable(_) => 1011,
+        AuthCommand::Login(_) => 1012,
         AuthCommand::UserAdd(_) => 1100,
         AuthCommand::UserDelete(_) => 1101,
         AuthCommand::UserChangePassword(_) => 1103,
@@ -247,6 +263,7 @@ fn auth_from(tag: u32, body: Bytes) -> Result<Option<AuthCommand>, DecodeError> 
     Ok(Some(match tag {
         1000 => AuthCommand::Enable(Message::decode(body)?),
         1011 => AuthCommand::Disable(Message::decode(body)?),
+        1012 => AuthCommand::Login(Message::decode(body)?),
         1100 => AuthCommand::UserAdd(Message::decode(body)?),
         1101 => AuthCommand::UserDelete(Message::decode(body)?),
         1103 => AuthCommand::UserChangePassword(Message::decode(body)?),
@@ -282,6 +299,7 @@ fn auth_body(command: &AuthCommand) -> &dyn Body {
     match command {
         AuthCommand::Enable(m) => m,
         AuthCommand::Disable(m) => m,
+        AuthCommand::Login(m) => m,
         AuthCommand::UserAdd(m) => m,
         AuthCommand::UserDelete(m) => m,
         AuthCommand::UserChangePassword(m) => m,
@@ -331,6 +349,9 @@ impl Proposal {
     /// [`UnknownCommand`] if the bytes are not a proposal, or contain an unknown operation. The
     /// entry must not be skipped then, since other members may have applied it.
     pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
+        if let Some(request) = V2Request::of(&bytes) {
+            return Ok(Self { id: 0, author: Author::default(), command: request.command() });
+        }
         let damaged = |error: DecodeError| UnknownCommand(error.to_string());
         let (mut header, mut command) = (RequestHeader::default(), None);
         while !bytes.is_empty() {
@@ -347,7 +368,7 @@ impl Proposal {
             if tag == TAG_HEADER {
                 header = RequestHeader::decode(body).map_err(damaged)?;
             } else {
-                command = Command::decode_body(tag, body).map_err(damaged)?;
+                command = Command::decode_body(tag, body).map_err(damaged)?.or(command);
             }
         }
         let command = command.ok_or_else(|| UnknownCommand("an operation that this version does not know".into()))?;
@@ -384,11 +405,8 @@ mod tests {
 
     #[test]
     fn unknown_operations_are_not_skipped() {
-        let theirs = InternalRaftRequest {
-            auth_status: Some(quorate_proto::etcdserverpb::AuthStatusRequest::default()),
-            ..Default::default()
-        };
-        assert!(Proposal::decode(theirs.encode_to_vec().into()).is_err());
+        // An empty field 15.
+        assert!(Proposal::decode(Bytes::from_static(&[0x7a, 0])).is_err());
         assert!(Proposal::decode(Bytes::from_static(&[0xa2, 0x06, 0x7f])).is_err());
     }
 

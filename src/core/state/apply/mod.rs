@@ -16,6 +16,7 @@
 mod applier;
 mod command;
 mod compare;
+mod etcd_mode;
 mod kv;
 mod migration;
 mod migration_state;
@@ -28,12 +29,15 @@ mod script_tests;
 mod shared_state;
 mod tree;
 mod txn;
+mod v2_request;
 
 pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied};
 pub use command::{ClusterOrigin, Command, LeaseExpiry, Proposal};
+pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use kv::range_options;
 pub use migration_state::Migration;
 pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};
 pub use reads::Reads;
 pub use shared_state::SharedState;
 pub use txn::{check_txn, run_read_txn};
+pub(crate) use v2_request::V2Request;

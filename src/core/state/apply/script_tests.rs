@@ -124,6 +124,12 @@ impl World {
                 }
             }
             "users" => self.show_users(out),
+            // Enters etcd mode with this cluster version.
+            "etcd" => {
+                let mut members = crate::membership::Membership::default();
+                members.set_cluster_version(words.next(), &self.state.generation());
+                self.state.enter_etcd_mode(&members);
+            }
             _ => self.apply(Author::default(), words.command(&verb), out),
         }
     }

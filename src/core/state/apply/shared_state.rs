@@ -7,12 +7,12 @@ use parking_lot::RwLock;
 use super::{
     super::{
         alarm::Alarms,
-        auth::{AuthCommand, AuthStore, Author, SharedAuth},
+        auth::{AuthStore, Author, SharedAuth},
         lease::Lessor,
         membership::Membership,
         mvcc::MvccStore,
         refusal::Refusal,
-        tree::{Tree, records::is_record},
+        tree::{Records, Tree, records::is_record},
     },
     command::Command,
     migration_state::Migration,
@@ -47,7 +47,7 @@ impl SharedState {
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &self.lessor.read())?,
             Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &self.lessor.read())?,
-            Command::Migration(_) | Command::Quota(_) => auth.check_root(author)?,
+            Command::Migration(_) | Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
         }
@@ -61,7 +61,7 @@ impl SharedState {
             return None;
         }
         match command {
-            Command::Auth(AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_)) => None,
+            Command::Auth(change) if change.is_about_tokens() => None,
             Command::Auth(_) => self.auth.read().check_root(author).err().map(Refusal::from),
             _ => self.check_command_permission(author, command).err(),
         }
@@ -73,9 +73,25 @@ impl SharedState {
         command.has_put(|put| is_record(&put.key)) && !self.tree.records.read().has_table()
     }
 
-    /// Checks that the planned writes fit into the prefix quotas.
+    /// Whether the cluster keeps the way back to etcd open.
+    pub fn is_etcd_mode(&self) -> bool {
+        self.members.read().is_etcd_mode()
+    }
+
+    /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd cluster.
+    pub fn enter_etcd_mode(&self, members: &Membership) {
+        let (mut own, mut records, out) = (self.members.write(), self.tree.records.write(), self.generation());
+        own.take_over(members, &out);
+        own.set_etcd_mode(true, &out);
+        // Keys with the names of the tree's records are plain keys for etcd.
+        if !records.has_table() {
+            *records = Records::with_table(0, &out);
+        }
+    }
+
+    /// Checks that the planned writes fit into the prefix quotas. etcd does not know them.
     pub(super) fn check_quotas(&self, plan: impl FnOnce() -> PlannedWrites) -> Result<Result<(), Refusal>, BackendError> {
-        self.quotas.read().check(&self.store, plan, &[])
+        if self.is_etcd_mode() { Ok(Ok(())) } else { self.quotas.read().check(&self.store, plan, &[]) }
     }
 
     /// Loads the state from the backend.

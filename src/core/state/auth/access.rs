@@ -226,7 +226,7 @@ impl Permissions<'_> {
     }
 }
 
-fn has_keys(lessor: &Lessor, lease: i64) -> bool {
+pub(crate) fn has_keys(lessor: &Lessor, lease: i64) -> bool {
     lessor.get(lease).is_some_and(|lease| lease.key_from(&[]).is_some())
 }
 

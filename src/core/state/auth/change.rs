@@ -8,11 +8,13 @@ use quorate_proto::{
     etcdserverpb::{
         AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
         AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
-        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, InternalAuthenticateRequest,
     },
 };
 
-use super::{super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, TokenDigest, TokenIssue, TokenRenewal, User};
+use super::{
+    super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue, TokenRenewal, User, token_digest,
+};
 use crate::key_range::KeyRange;
 use quorate_storage::backend::Generation;
 
@@ -32,6 +34,15 @@ pub enum AuthCommand {
     RoleRevokePermission(AuthRoleRevokePermissionRequest),
     TokenIssue(TokenIssue),
     TokenRenew(TokenRenewal),
+    /// A login in etcd mode. It has the letters of the token, or none for a signed token.
+    Login(InternalAuthenticateRequest),
+}
+
+impl AuthCommand {
+    /// Whether it changes no user and no role.
+    pub fn is_about_tokens(&self) -> bool {
+        matches!(self, Self::TokenIssue(_) | Self::TokenRenew(_) | Self::Login(_))
+    }
 }
 
 type Verdict = Result<(), AuthRefusal>;
@@ -43,6 +54,7 @@ impl AuthStore {
         match command {
             // Every user may log in, and members renew tokens themselves.
             AuthCommand::TokenIssue(issue) => return self.issue_token(issue, index, out),
+            AuthCommand::Login(login) => return self.login(login, index, out),
             AuthCommand::TokenRenew(renewal) => {
                 self.tokens.renew(renewal, index, out);
                 return Ok(());
@@ -64,7 +76,7 @@ impl AuthStore {
             AuthCommand::RoleDelete(request) => self.role_delete(&request.role, out),
             AuthCommand::RoleGrantPermission(request) => self.role_grant(request, out),
             AuthCommand::RoleRevokePermission(request) => self.role_revoke(request, out),
-            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) => unreachable!("answered above"),
+            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => unreachable!("answered above"),
         }
     }
 
@@ -78,7 +90,20 @@ impl AuthStore {
             return Err(AuthRefusal::OldRevision);
         }
         let Ok(digest) = TokenDigest::try_from(issue.digest.as_ref()) else { return Err(AuthRefusal::AuthFailed) };
-        self.tokens.issue(digest, issue, index, out);
+        self.tokens.issue(digest, Token { user: issue.user.clone(), index, renewed: index }, &issue.expired, out);
+        Ok(())
+    }
+
+    /// Issues a token as etcd does: its text ends with the index before that of the entry.
+    fn login(&mut self, login: &InternalAuthenticateRequest, index: u64, out: &Generation) -> Verdict {
+        if !self.is_enabled() {
+            return Err(AuthRefusal::NotEnabled);
+        }
+        self.user(&login.name).filter(|user| !user.has_no_password()).ok_or(AuthRefusal::AuthFailed)?;
+        if !login.simple_token.is_empty() {
+            let token = Token { user: login.name.clone(), index: index - 1, renewed: index };
+            self.tokens.issue(token_digest(&login.simple_token), token, &[], out);
+        }
         Ok(())
     }
 
@@ -97,12 +122,16 @@ impl AuthStore {
     fn disable(&mut self, out: &Generation) {
         if self.is_enabled() {
             self.set_enabled(false, out);
-            // Otherwise guests would have access again when the v3 API turns authentication on.
-            if self.user(GUEST).is_some() {
-                self.remove_user(GUEST, out);
-            }
             self.tokens.delete_all(out);
             self.increment_revision(out);
+        }
+    }
+
+    /// Removes the user of guests. Otherwise they would have access again when the v3 API turns
+    /// authentication on.
+    pub(super) fn remove_guest(&mut self, out: &Generation) {
+        if self.user(GUEST).is_some() {
+            self.remove_user(GUEST, out);
         }
     }
 

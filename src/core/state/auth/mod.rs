@@ -24,9 +24,10 @@ mod tests;
 mod tokens;
 
 pub use access::Author;
+pub(crate) use access::has_keys;
 pub use change::AuthCommand;
 pub(crate) use rows::row_key;
 pub(crate) use shared::SharedAuth;
 pub use store::{AuthStore, GUEST, ROOT, User};
 pub(crate) use tokens::Tokens;
-pub use tokens::{ExpiredToken, Token, TokenDigest, TokenIssue, TokenRenewal};
+pub use tokens::{ExpiredToken, Token, TokenDigest, TokenIssue, TokenRenewal, token_digest};

@@ -43,10 +43,20 @@ impl SharedAuth {
         self.publish(&own);
     }
 
-    /// Applies a change. See [`AuthStore::apply`].
-    pub fn apply(&self, command: &AuthCommand, author: &Author, index: u64, out: &Generation) -> Result<(), AuthRefusal> {
+    /// Applies a change; see [`AuthStore::apply`]. Disabling also removes the user of guests, except in etcd mode.
+    pub fn apply(
+        &self,
+        command: &AuthCommand,
+        author: &Author,
+        index: u64,
+        is_etcd_mode: bool,
+        out: &Generation,
+    ) -> Result<(), AuthRefusal> {
         let mut own = self.store.write();
         let verdict = own.apply(command, author, index, out);
+        if self.is_enabled() && !own.is_enabled() && !is_etcd_mode {
+            own.remove_guest(out);
+        }
         self.publish(&own);
         verdict
     }

@@ -3,7 +3,7 @@
 //! A token consists of sixteen letters, a dot, and the index of the log entry that issued it.
 //! Members store only a digest of the letters. So neither the log nor a copy of the data contains a
 //! usable token. Since the entry is replicated, a token is valid on every member that has applied
-//! it, also after restarts and elections.
+//! it, also after restarts and elections. In etcd mode the log has the letters, as etcd's log does.
 //!
 //! **Expiry.** Neither this module nor the log has a clock. A token has the index of the entry that
 //! last renewed it. Each member measures the age of entries with a monotonic clock
@@ -17,6 +17,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 
 use super::rows::damaged;
@@ -34,6 +35,10 @@ const INDEX_MAX: u64 = 1 << 40;
 
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
+
+pub fn token_digest(letters: &str) -> TokenDigest {
+    digest(&SHA256, letters.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
 
 /// Issues a token for a login. The log contains only the token's digest.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
@@ -130,17 +135,16 @@ impl Tokens {
     }
 
     /// Adds the token of a login, and deletes the expired tokens that the login names.
-    pub(super) fn issue(&mut self, digest: TokenDigest, issue: &TokenIssue, index: u64, out: &Generation) {
-        for over in issue.expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
+    pub(super) fn issue(&mut self, digest: TokenDigest, token: Token, expired: &[ExpiredToken], out: &Generation) {
+        for over in expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
             let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else { continue };
             if self.get(&digest).is_some_and(|token| token.renewed == over.renewed) {
                 self.delete(&digest, out);
             }
         }
-        if let Some(gone) = self.token_to_replace(&issue.user) {
+        if let Some(gone) = self.token_to_replace(&token.user) {
             self.delete(&gone, out);
         }
-        let token = Token { user: issue.user.clone(), index, renewed: index };
         write(&digest, &token, out);
         self.insert(digest, token);
     }

@@ -1,4 +1,4 @@
-//! The names of etcd's buckets and of keys in them, and the row of a lease.
+//! The names of etcd's buckets and of keys in them, and the rows of a lease and a downgrade.
 
 pub(super) const ALARM: &[u8] = b"alarm";
 pub(super) const CLUSTER: &[u8] = b"cluster";
@@ -16,8 +16,18 @@ pub(super) const AUTH_USERS: &[u8] = b"authUsers";
 pub(super) const AUTH_ROLES: &[u8] = b"authRoles";
 pub(super) const AUTH_ENABLED: &[u8] = b"authEnabled";
 pub(super) const AUTH_REVISION: &[u8] = b"authRevision";
+pub(super) const CLUSTER_VERSION: &[u8] = b"clusterVersion";
+pub(super) const DOWNGRADE: &[u8] = b"downgrade";
 pub(super) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 pub(super) const FINISHED_COMPACTION: &[u8] = b"finishedCompactRev";
+
+/// The value of [`DOWNGRADE`].
+#[derive(serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) struct Downgrade {
+    pub target_version: String,
+    pub enabled: bool,
+}
 
 /// An entry of the bucket `lease`.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]

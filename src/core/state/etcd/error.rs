@@ -16,6 +16,13 @@ pub enum EtcdFileError {
     NoBucket(&'static str),
     #[error("its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate")]
     Newer(String),
+    #[error(
+        "it has keys of the v2 API, such as /{0}, which cannot be converted. Start etcd with --enable-v2, copy these keys if you \
+         need them, and delete them. If they are gone already, also give it --snapshot-count=1"
+    )]
+    V2Keys(String),
+    #[error("its v2 store, which lists the members, is missing or damaged; use another member")]
+    V2Store,
     #[error("revision {asked} is above the last one, {current}")]
     FutureRevision { asked: i64, current: i64 },
     #[error("revision {asked} is below the compact revision, {compact}")]

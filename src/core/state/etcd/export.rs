@@ -1,7 +1,7 @@
 //! Writes our tables as the buckets of etcd's database.
 //!
-//! Records have the same bytes in both, so they are copied. `clusterVersion` and `storageVersion`
-//! are left out: etcd adds its own, and earlier versions refuse later ones.
+//! Records have the same bytes in both, so they are copied. A backup lacks `clusterVersion` and
+//! `storageVersion`: etcd adds its own, and earlier versions refuse later ones.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,8 +25,8 @@ use super::{
         tree::records::{EXPIRY, Record, is_record},
     },
     buckets::{
-        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, FINISHED_COMPACTION, KEY, LEASE, LeaseRow,
-        MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION, DOWNGRADE, Downgrade,
+        FINISHED_COMPACTION, KEY, LEASE, LeaseRow, MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
     },
     error::Result,
 };
@@ -46,12 +46,24 @@ type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 /// Adds all buckets to a file. Memory holds users, roles, members and alarms, but neither keys nor
 /// leases.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
+    export_with(disk, file, &Rows::new())
+}
+
+/// Like [`export`], with the cluster version. It is for a member that continues as an etcd.
+pub fn export_member(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
+    let members = Membership::load(disk)?;
+    let version = members.cluster_version().map(|version| (CLUSTER_VERSION.to_vec(), version.into()));
+    let downgrade = |target: &str| (DOWNGRADE.to_vec(), json(&Downgrade { target_version: target.to_owned(), enabled: true }));
+    export_with(disk, file, &version.into_iter().chain(members.downgrade().map(downgrade)).collect())
+}
+
+fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows) -> Result<()> {
     let membership = Membership::load(disk)?;
     write_rows(file, ALARM, &alarms(disk)?)?;
     write_rows(file, AUTH, &auth(disk)?)?;
     write_rows(file, AUTH_ROLES, &named(disk, Table::Role, |value| Some(authpb::Role::decode(value).ok()?.name.into()))?)?;
     write_rows(file, AUTH_USERS, &named(disk, Table::User, |value| Some(authpb::User::decode(value).ok()?.name.into()))?)?;
-    file.bucket(CLUSTER)?;
+    write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
     let current = StoredRevisions::read(disk)?.current;
     let mut has_names_of_records = false;
@@ -71,7 +83,7 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
         let lease = lease(key, value).ok_or_else(|| damaged(Table::Lease, key))?;
         file.row(key, &lease.encode_to_vec())?;
     }
-    write_rows(file, MEMBERS, &membership.iter().map(|member| (hex(member.id), member_json(member))).collect())?;
+    write_rows(file, MEMBERS, &membership.iter().map(|member| (hex(member.id), member.to_json())).collect())?;
     write_rows(file, MEMBERS_REMOVED, &membership.removed().map(|id| (hex(id), REMOVED.to_vec())).collect())?;
     write_rows(file, META, &meta(disk)?)?;
     let quotas = named(disk, Table::Quota, |value| Some(Quota::decode(value).ok()?.prefix.into()))?;
@@ -146,11 +158,11 @@ impl Buckets for ForNewCluster<'_> {
         }
         self.end_bucket()?;
         if name == MEMBERS {
-            self.rows = self.members.iter().map(|member| (hex(member.id), member_json(member))).collect();
+            self.rows = self.members.iter().map(|member| (hex(member.id), member.to_json())).collect();
         } else if name == META {
             let configuration =
                 Configuration { voters: self.members.iter().map(|member| member.id).collect(), ..Configuration::default() };
-            // The log has one entry for each member.
+            // `etcdutl snapshot restore` counts one entry for each member too.
             self.rows = position(&AppliedState { index: self.members.len() as u64, term: 1, configuration });
         }
         name.clone_into(&mut self.bucket);
@@ -254,38 +266,12 @@ fn meta(disk: &dyn DurableRead) -> Result<Rows> {
     Ok(rows)
 }
 
-/// Returns a member as etcd stores it.
-pub fn member_json(member: &Member) -> Vec<u8> {
-    json(&MemberJson::of(member))
-}
-
 fn hex(id: u64) -> Vec<u8> {
     format!("{id:x}").into_bytes()
 }
 
 fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("numbers and strings are JSON")
-}
-
-/// An entry of the bucket `members`.
-#[derive(Serialize)]
-struct MemberJson<'a> {
-    id: u64,
-    #[serde(rename = "peerURLs")]
-    peer_urls: &'a [String],
-    #[serde(rename = "isLearner", skip_serializing_if = "std::ops::Not::not")]
-    is_learner: bool,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    name: &'a str,
-    #[serde(rename = "clientURLs", skip_serializing_if = "<[String]>::is_empty")]
-    client_urls: &'a [String],
-}
-
-impl<'a> MemberJson<'a> {
-    fn of(member: &'a Member) -> Self {
-        let Member { id, name, peer_urls, client_urls, is_learner } = member;
-        Self { id: *id, peer_urls, is_learner: *is_learner, name, client_urls }
-    }
 }
 
 /// The configuration of Raft in the bucket `meta`.

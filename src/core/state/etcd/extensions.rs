@@ -11,7 +11,7 @@ use quorate_proto::storage::Quota;
 use super::{
     buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
     error::{Result, damaged},
-    inspect::last_revision,
+    inspect::{last_revision, rows_of},
 };
 use crate::{
     mvcc::{MvccStore, View},
@@ -38,13 +38,7 @@ pub struct Extensions {
 impl Extensions {
     /// Reads and checks the buckets.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
-        let rows = |bucket| -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
-            let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else { return Ok(Vec::new()) };
-            while let Some((key, value)) = rows.next()? {
-                all.push((key.to_vec(), value.to_vec()));
-            }
-            Ok(all)
-        };
+        let rows = |bucket| rows_of(file, bucket);
         let quota = |(key, value): (Vec<u8>, Vec<u8>)| {
             let quota = Quota::decode(&value[..]).ok().filter(|quota| quota.prefix == key);
             quota.ok_or_else(|| damaged(PREFIX_QUOTAS, &key, "its value is not the quota of this prefix"))

@@ -27,8 +27,9 @@ use super::{
 };
 use quorate_storage::{
     backend::{
-        self, Batch, Compressor, Durable, Table, Version,
+        self, Batch, Compressor, Durable, DurableRead, Table, Version,
         table::{self, meta},
+        unpack_record,
     },
     bbolt::{Database, ReadAt},
     revision::Revision,
@@ -36,7 +37,7 @@ use quorate_storage::{
 
 /// Bytes of records in one commit. Index rows are sorted within a commit, so larger ones change
 /// fewer pages.
-const BYTES_PER_COMMIT: usize = 64 << 20;
+const BYTES_PER_COMMIT: usize = 24 << 20;
 /// Records in one commit.
 const RECORDS_PER_COMMIT: usize = 200_000;
 /// Entries of other buckets in one commit.
@@ -45,13 +46,13 @@ const ROWS_PER_COMMIT: usize = 100_000;
 /// A row of a small table: its key and its value.
 type Row = (Table, Vec<u8>, Vec<u8>);
 
-/// Fills an empty store from a file. Returns the revision. `progress` is called with the number of
+/// Fills an empty store from a file. Returns the [`records_hash`] of the file. `progress` is called with the number of
 /// bytes of records so far.
 ///
 /// # Errors
 /// [`EtcdFileError::NoBucket`] if the file is not etcd's, [`EtcdFileError::Damaged`] for an invalid
 /// row, and the errors of the file and the store. The store is incomplete then.
-pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<i64> {
+pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<u32> {
     let compact = compact_revision(file)?;
     let mut keys = KeyImport::default();
     keys.run(file, store, progress)?;
@@ -64,7 +65,24 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
         // No swept revision is stored, so the first sweep covers all history below this one.
         if compact >= 0 { batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes()) } else { Ok(()) }
     })?;
-    Ok(revision)
+    Ok(keys.hash)
+}
+
+/// Reads all records of a store, and returns the CRC-32C over their keys and values in etcd's form.
+/// Fails if the index has another number of rows.
+pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
+    let (mut hash, mut records) = (0, 0);
+    for row in disk.scan(Table::Record, &[])? {
+        let (key, stored) = row?;
+        hash = add_to_hash(hash, key, &unpack_record(disk, key, stored)?);
+        records += 1;
+    }
+    disk.check_row_count(Table::Index, records - disk.scan(Table::Long, &[])?.count() as u64)?;
+    Ok(hash)
+}
+
+fn add_to_hash(hash: u32, key: &[u8], record: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c_append(hash, key), record)
 }
 
 /// Adds the empty record by which etcd raises the revision of a database. etcd's tools take the
@@ -111,6 +129,7 @@ pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, 
 struct KeyImport {
     last: Revision,
     bytes: u64,
+    hash: u32,
     /// Keys whose newest version has a lease.
     attached: HashMap<Bytes, (i64, Revision)>,
 }
@@ -168,6 +187,7 @@ impl KeyImport {
             rows.index.push((index, version));
         }
         self.last = revision;
+        self.hash = add_to_hash(self.hash, key, &record);
         self.bytes += record.len() as u64;
         rows.bytes += record.len();
         rows.records.push((revision, tombstone, record));

@@ -10,7 +10,7 @@ use prost::Message;
 
 use super::{
     super::mvcc::key_in,
-    buckets::{KEY, LEASE, LeaseRow, META},
+    buckets::{AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META},
     error::{EtcdFileError, Result, damaged},
     import::{compact_revision, parse_record},
 };
@@ -60,27 +60,22 @@ pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
     Ok(status)
 }
 
-/// The position of a database in its member's log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FilePosition {
-    /// Index and term of the last entry that the database contains. The term is 0 before etcd 3.5.
-    pub index: u64,
-    pub term: u64,
+/// Returns the index of the last log entry that a database contains, or 0.
+pub fn applied_index(file: &Database<impl ReadAt>) -> Result<u64> {
+    let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == b"consistent_index") else { return Ok(0) };
+    Ok(u64::from_be_bytes(value.try_into().map_err(|_| damaged(META, &key, "its value is not a number"))?))
 }
 
-/// Returns the position of a database.
-pub fn position_of_file(file: &Database<impl ReadAt>) -> Result<FilePosition> {
-    let mut position = FilePosition::default();
-    let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
-    while let Some((key, value)) = rows.next()? {
-        let place = match key {
-            b"consistent_index" => &mut position.index,
-            b"term" => &mut position.term,
-            _ => continue,
-        };
-        *place = u64::from_be_bytes(value.try_into().map_err(|_| damaged(META, key, "its value is not a number"))?);
+/// Whether etcd has only created the database, and never put data into it.
+pub fn is_unused(file: &Database<impl ReadAt>) -> Result<bool> {
+    for bucket in [KEY, LEASE, AUTH_USERS, AUTH_ROLES] {
+        if let Some(mut rows) = file.bucket(bucket)?
+            && rows.next()?.is_some()
+        {
+            return Ok(false);
+        }
     }
-    Ok(position)
+    Ok(applied_index(file)? == 0)
 }
 
 /// Fails with [`EtcdFileError::Newer`] if the file is from a newer etcd, whose buckets may have
@@ -176,6 +171,15 @@ pub fn attached_keys(file: &Database<impl ReadAt>) -> Result<HashMap<Bytes, i64>
         }
     }
     Ok(attached)
+}
+
+/// Returns all rows of a small bucket, which need not exist.
+pub(super) fn rows_of(file: &Database<impl ReadAt>, bucket: &[u8]) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else { return Ok(Vec::new()) };
+    while let Some((key, value)) = rows.next()? {
+        all.push((key.to_vec(), value.to_vec()));
+    }
+    Ok(all)
 }
 
 fn records<F: ReadAt>(file: &Database<F>) -> Result<Cursor<'_, F>> {

@@ -20,11 +20,13 @@
 //!
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
+//! - [`cluster`] reads the members, which etcd 3.4 and 3.5 keep outside the database
 //! - [`inspect`] summarizes and hashes a file
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
 
 mod buckets;
+mod cluster;
 mod error;
 mod export;
 mod extensions;
@@ -34,11 +36,12 @@ mod inspect;
 #[cfg(test)]
 mod tests;
 
+pub use cluster::{read_cluster, v2_store};
 pub use error::EtcdFileError;
-pub use export::{ForNewCluster, copy, export, member_json};
+pub use export::{ForNewCluster, copy, export, export_member};
 pub use extensions::Extensions;
-pub use import::{add_empty_record, compact_revision, import, users};
+pub use import::{add_empty_record, compact_revision, import, records_hash, users};
 pub use inspect::{
-    FileHash, FilePosition, FileStatus, attached_keys, check_version, for_each_record, hash_kv_of_file, leases, position_of_file,
+    FileHash, FileStatus, applied_index, attached_keys, check_version, for_each_record, hash_kv_of_file, is_unused, leases,
     status_of_file,
 };

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use prost::Message;
 use quorate_proto::membershippb::{Attributes, RaftAttributes};
 
 use super::{super::refusal::Refusal, Member, Membership};
+use quorate_raft::MembershipChange;
+use quorate_storage::backend::Generation;
 
 /// The kind of a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -20,6 +23,8 @@ pub enum Operation {
     /// Makes a learner a voter.
     Promote = 2,
     Remove = 3,
+    /// Changes the peer URLs, in etcd mode. The configuration of Raft stays the same.
+    Update = 4,
 }
 
 /// The context of a membership change's log entry. Its first fields are those of an encoded
@@ -44,6 +49,9 @@ pub struct MemberChange {
     /// Whether a change that endangers the quorum is refused.
     #[prost(bool, tag = "103")]
     pub strict: bool,
+    /// In etcd mode, the same change as the data of an entry of etcd. Otherwise empty.
+    #[prost(bytes = "bytes", tag = "104")]
+    pub etcd_data: Bytes,
 }
 
 impl MemberChange {
@@ -65,6 +73,15 @@ impl MemberChange {
         (change.id != 0 && Operation::try_from(change.operation).is_ok()).then_some(change)
     }
 
+    /// Returns the change for consensus. That of an update is never carried out.
+    pub fn step(&self) -> MembershipChange {
+        match self.operation() {
+            Operation::Remove => MembershipChange::Remove(self.id),
+            Operation::Add | Operation::Bootstrap if self.member().is_learner => MembershipChange::AddLearner(self.id),
+            _ => MembershipChange::AddVoter(self.id),
+        }
+    }
+
     /// Returns the member that is changed.
     pub fn member(&self) -> Member {
         let raft = self.raft_attributes.clone().unwrap_or_default();
@@ -80,6 +97,19 @@ impl MemberChange {
 }
 
 impl Membership {
+    /// Carries out a change, unless [`Self::check`] refuses it.
+    pub fn apply(&mut self, change: &MemberChange, out: &Generation) -> Result<(), Refusal> {
+        self.check(change)?;
+        let (member, known) = (change.member(), self.get(change.id).cloned().unwrap_or_default());
+        match change.operation() {
+            Operation::Bootstrap | Operation::Add => self.set(member, out),
+            Operation::Promote => self.set(Member { is_learner: false, ..known }, out),
+            Operation::Update => self.set(Member { peer_urls: member.peer_urls, ..known }, out),
+            Operation::Remove => self.remove(change.id, out),
+        }
+        Ok(())
+    }
+
     /// Checks whether a change is allowed at its position in the log.
     ///
     /// # Errors
@@ -122,6 +152,9 @@ impl Membership {
                 Some(member) if !member.is_learner => return Err(Refusal::MemberNotLearner),
                 Some(_) => self.may_promote(),
             },
+            Operation::Update if known.is_none() => return Err(Refusal::MemberNotFound),
+            Operation::Update if self.uses_any(&change.member().peer_urls, id) => return Err(Refusal::PeerUrlExists),
+            Operation::Update => true,
             Operation::Remove => match known {
                 None => return Err(Refusal::MemberNotFound),
                 // Without a voter nothing could be committed any more, not even a new voter.
@@ -133,7 +166,7 @@ impl Membership {
     }
 
     /// Whether a member other than `except` has one of these peer URLs.
-    pub(crate) fn uses_any(&self, peer_urls: &[String], except: u64) -> bool {
+    fn uses_any(&self, peer_urls: &[String], except: u64) -> bool {
         let wanted: BTreeSet<_> = peer_urls.iter().collect();
         self.iter().any(|member| member.id != except && member.peer_urls.iter().any(|url| wanted.contains(url)))
     }
@@ -142,7 +175,6 @@ impl Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_storage::backend::Generation;
 
     fn member(id: u64, is_learner: bool) -> Member {
         let peer_urls = vec![format!("http://m{id}:2380")];

@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
 
-use super::format::{FormatChange, check_format};
+use super::{
+    compare_versions,
+    format::{FormatChange, check_format},
+};
+use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 /// A member of the cluster.
@@ -50,6 +54,7 @@ pub struct Membership {
     downgrade: Option<String>,
     origin: Option<u64>,
     format: u32,
+    is_etcd_mode: bool,
 }
 
 impl Membership {
@@ -80,7 +85,41 @@ impl Membership {
             let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: meta::FORMAT.to_vec() };
             membership.format = check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
         }
+        membership.is_etcd_mode = disk.get(Table::Meta, meta::ETCD_MODE)?.is_some();
         Ok(membership)
+    }
+
+    /// Replaces an empty membership by that of an etcd cluster.
+    pub(crate) fn take_over(&mut self, etcd: &Self, out: &Generation) {
+        etcd.iter().for_each(|member| self.set(member.clone(), out));
+        etcd.removed().for_each(|id| self.remove(id, out));
+        etcd.cluster_version.iter().for_each(|version| self.set_cluster_version(version.clone(), out));
+        self.set_downgrade(etcd.downgrade.clone(), out);
+    }
+
+    /// Returns the voters and learners, as consensus has them.
+    pub fn configuration(&self) -> Configuration {
+        let ids = |is_learner| self.iter().filter(|member| member.is_learner == is_learner).map(|member| member.id).collect();
+        Configuration { voters: ids(false), learners: ids(true), ..Configuration::default() }
+    }
+
+    /// Whether the cluster keeps the way back to etcd open. `apply/etcd_mode.rs` lists the rules.
+    pub fn is_etcd_mode(&self) -> bool {
+        self.is_etcd_mode
+    }
+
+    pub(crate) fn set_etcd_mode(&mut self, is_on: bool, out: &Generation) {
+        if is_on {
+            out.put_small(Table::Meta, meta::ETCD_MODE, &[1])
+        } else {
+            out.delete_small(Table::Meta, meta::ETCD_MODE)
+        }
+        self.is_etcd_mode = is_on;
+    }
+
+    /// Whether the cluster version is below one such as `3.6`, or is not decided.
+    pub fn is_before(&self, version: &str) -> bool {
+        self.cluster_version().and_then(|own| compare_versions(own, version)).is_none_or(|order| order.is_lt())
     }
 
     /// Returns the members, ordered by id.

@@ -2,12 +2,14 @@
 //!
 //! - [`Membership`] stores the members, removed ids and the cluster version
 //! - [`change`] decides whether a membership change is allowed; [`mod@quorum`] protects the quorum
+//! - [`etcd_form`] encodes members and their changes as etcd does
 //! - [`mod@format`] lets a cluster change how it applies entries
 //! - [`ids`] derives the ids of members and clusters
 //! - [`urls`] parses the URLs of members
 //! - [`version`] finds the version that all members support
 
 mod change;
+mod etcd_form;
 mod format;
 mod ids;
 mod members;

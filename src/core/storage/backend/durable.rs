@@ -10,7 +10,7 @@ pub struct Sizes {
     /// Size of the pages that are in use.
     pub in_use: u64,
     /// What counts for the space quota: `in_use`, or the size of the same data in etcd if that is
-    /// smaller.
+    /// smaller. In etcd mode it is always the size in etcd.
     pub charged: u64,
 }
 

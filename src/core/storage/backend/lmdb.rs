@@ -38,7 +38,7 @@ use self::{
 pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes};
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
-    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE},
+    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
@@ -83,7 +83,9 @@ impl Lmdb {
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
-        let place = path.display().to_string();
+        // A new state file stays open when it is renamed. Errors use the name that it has from then on.
+        let is_renamed = path.parent().is_some_and(|folder| folder.ends_with("member/snap"));
+        let place = if is_renamed { path.with_file_name("db") } else { path.to_owned() }.display().to_string();
         pages::check(path).map_err(|error| page_error(error, &place))?;
         allocate_lock_file(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
@@ -260,7 +262,9 @@ impl Durable for Lmdb {
     fn sizes(&self) -> Result<Sizes> {
         let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
         let txn = self.environment.env.read_txn().map_err(fault(&self.environment.file.place, "size"))?;
-        let charged = self.environment.file.size_in_etcd(&txn)?.map_or(in_use, |in_etcd| in_etcd.min(in_use));
+        let in_etcd = self.environment.file.size_in_etcd(&txn)?.unwrap_or(in_use);
+        drop(txn);
+        let charged = if self.read()?.get(Table::Meta, meta::ETCD_MODE)?.is_some() { in_etcd } else { in_etcd.min(in_use) };
         Ok(Sizes { allocated: allocated(&self.environment.env), in_use, charged })
     }
 
@@ -277,7 +281,7 @@ impl Durable for Lmdb {
         // transaction prevents commits while the meta pages are read.
         let _reader = self.read()?;
         let no_commits = self.environment.env.write_txn().map_err(fault(&self.environment.file.place, "check"))?;
-        pages::check_in_use(self.environment.env.path(), no_commits)
+        pages::check_in_use(&self.environment.file.handle.0, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
     }
 

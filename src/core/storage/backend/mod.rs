@@ -37,6 +37,9 @@ pub use error::{BackendError, DAMAGE_REMEDY, Result};
 pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
 pub use long::{LongIndex, Pin};
 pub use overlay::{Generation, IndexKey, OverlayVersion};
-pub use pages::salvage::{RowLosses, salvage_rows};
+pub use pages::{
+    is_state_file,
+    salvage::{RowLosses, salvage_rows},
+};
 pub use state::{Backend, State};
 pub use table::{Table, Version};

@@ -88,17 +88,17 @@ fn damage<T>(text: String) -> Result<T> {
 /// Checks the trees of the newest commit. A missing or empty file is valid, because LMDB creates a
 /// new one.
 pub(super) fn check(path: &Path) -> Result<()> {
-    check_until(path, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX, ())
+    check_path(path, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX)
 }
 
 /// Like [`check`], with the branches of files of any size. Drops `guard` when it has read the meta pages.
-pub(super) fn check_in_use<G>(path: &Path, guard: G) -> Result<()> {
-    check_until(path, LEAVES_BYTES_MAX, u64::MAX, guard)
+pub(super) fn check_in_use<G>(file: &File, guard: G) -> Result<()> {
+    check_file(file, LEAVES_BYTES_MAX, u64::MAX, guard)
 }
 
 /// Like [`check`], but includes the leaves of files of any size.
 pub(super) fn check_all(path: &Path) -> Result<()> {
-    check_until(path, u64::MAX, u64::MAX, ())
+    check_path(path, u64::MAX, u64::MAX)
 }
 
 /// Checks that the nodes of a leaf fill it, and that none is listed twice. It takes no copy and
@@ -143,21 +143,29 @@ pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: us
     if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 { with(value_bytes) } else { with(8) }
 }
 
-fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, guard: G) -> Result<()> {
-    let file = match File::open(path) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(error.into()),
-    };
+/// Whether a file begins as an LMDB file.
+pub fn is_state_file(file: &File) -> bool {
+    let mut head = [0; PAGE_HEAD + 4];
+    read_at(file, &mut head, 0).is_ok() && number(&head[PAGE_HEAD..]) == u64::from(MAGIC)
+}
+
+fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        file => check_file(&file?, leaves_bytes_max, branches_bytes_max, ()),
+    }
+}
+
+fn check_file<G>(file: &File, leaves_bytes_max: u64, branches_bytes_max: u64, guard: G) -> Result<()> {
     let length = file.metadata()?.len();
     if length == 0 {
         return Ok(());
     }
     let mut first = vec![0; 512];
-    read_at(&file, &mut first, 0)?;
+    read_at(file, &mut first, 0)?;
     let page_bytes = MetaPage::read(&first, 0)?.page_bytes;
     let mut second = vec![0; 512];
-    read_at(&file, &mut second, page_bytes as u64)?;
+    read_at(file, &mut second, page_bytes as u64)?;
     let metas = [MetaPage::read(&first, 0)?, MetaPage::read(&second, 1)?];
     drop(guard);
     let head = newest(&metas)?;
@@ -165,7 +173,7 @@ fn check_until<G>(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64, g
     let Some(pages) = pages else { return damage(format!("its meta page counts {} pages", head.last_page)) };
     // Pages behind the end of the file were never written. If they are in use, they are missing.
     let held = usize::try_from(length).unwrap_or(usize::MAX).div_ceil(page_bytes);
-    let mut walk = Walk { file: &file, page_bytes, pages, used: vec![false; pages.min(held)], leaves: true };
+    let mut walk = Walk { file, page_bytes, pages, used: vec![false; pages.min(held)], leaves: true };
     walk.take(0)?;
     walk.take(1)?;
     let trees = walk.tables(&head.trees)?;

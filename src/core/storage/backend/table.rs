@@ -275,6 +275,8 @@ pub mod meta {
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
     /// Format of the cluster, little-endian u32; absent until an entry raises it.
     pub const FORMAT: &[u8] = b"format";
+    /// Present from the conversion of etcd's directory until `quorate migrate finish`.
+    pub const ETCD_MODE: &[u8] = b"etcd_mode";
     /// Present while authentication is enabled.
     pub const AUTH_ENABLED: &[u8] = b"auth_enabled";
     /// Revision of users and roles, little-endian u64; absent while it is 1.

@@ -28,7 +28,7 @@ pub(crate) const META: u16 = 4;
 /// Flag of a leaf element whose value is a bucket.
 pub(crate) const IS_BUCKET: u32 = 1;
 
-const MAGIC: u32 = 0xED0C_DAED;
+pub(super) const MAGIC: u32 = 0xED0C_DAED;
 pub(crate) const VERSION: u32 = 2;
 /// Size of a meta page's contents after the page header.
 const META_BYTES: usize = 64;

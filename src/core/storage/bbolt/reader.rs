@@ -10,7 +10,7 @@ use std::{fs::File, io, os::unix::fs::FileExt};
 use super::{
     BboltError, Result,
     layout::{
-        BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, META, Meta, MetaFault, PAGE_BYTES_MAX,
+        BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, MAGIC, META, Meta, MetaFault, PAGE_BYTES_MAX,
         PAGE_BYTES_MIN, PageHeader, VERSION, u32_at, u64_at,
     },
 };
@@ -75,6 +75,12 @@ impl<F: ReadAt> Database<F> {
             return Err(BboltError::CutOff { found: length, expected });
         }
         Ok(Self { file, meta })
+    }
+
+    /// Whether a file begins as a bbolt file, however damaged its rest may be.
+    pub fn has_header(file: &F) -> bool {
+        let mut bytes = [0; META_READ_BYTES];
+        file.read_at(0, &mut bytes).is_ok() && u32_at(&bytes, HEADER_BYTES) == MAGIC
     }
 
     /// Returns the size of the pages in use. The rest of the file is a digest or unused.

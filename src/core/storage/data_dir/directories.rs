@@ -5,9 +5,11 @@ use std::{collections::BTreeMap, fs, io};
 
 use serde::{Deserialize, Serialize};
 
-use super::{DataDir, DataDirError, io_error, replace_file};
-
-const NAME: &str = "directories";
+use super::{
+    DataDir, DataDirError,
+    files::{io_error, replace_file},
+    paths::{DIRECTORIES, member_dir},
+};
 
 #[derive(Serialize, Deserialize)]
 struct DirectoriesFile {
@@ -35,7 +37,7 @@ impl DataDir {
     /// Returns the ids of data directories by member, including this one. `None` if they were never
     /// written, and [`DataDirError::Identity`] if the file is damaged.
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
-        let path = self.root.join(NAME);
+        let path = member_dir(&self.root).join(DIRECTORIES);
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -48,7 +50,7 @@ impl DataDir {
     /// Replaces the saved ids atomically.
     pub fn set_directories(&self, directories: &BTreeMap<u64, u64>) -> Result<(), DataDirError> {
         let file = DirectoriesFile { directories: directories.clone(), checksum: checksum(directories) };
-        replace_file(&self.root, NAME, &serde_json::to_vec_pretty(&file).expect("numbers are JSON"))
+        replace_file(&member_dir(&self.root), DIRECTORIES, &serde_json::to_vec_pretty(&file).expect("numbers are JSON"))
     }
 }
 
@@ -64,7 +66,7 @@ mod tests {
         let written: BTreeMap<u64, u64> = [(1, 77), (u64::MAX, u64::MAX)].into();
         dir.set_directories(&written).unwrap();
         assert_eq!(dir.directories().unwrap(), Some(written));
-        let path = root.path().join(NAME);
+        let path = member_dir(root.path()).join(DIRECTORIES);
         let changed = fs::read_to_string(&path).unwrap().replace("77", "78");
         fs::write(&path, changed).unwrap();
         assert!(matches!(dir.directories(), Err(DataDirError::Identity { .. })));

@@ -4,10 +4,12 @@ use std::{fs, io, path::Path};
 
 use serde::{Deserialize, Serialize};
 
-use super::{DataDirError, io_error, replace_file, sync_dir};
-
-const LAST_RUN: &str = "last-run";
-const DAMAGED: &str = "damaged";
+use super::{
+    DataDirError,
+    files::{io_error, replace_file},
+    moves::remove_files,
+    paths::{DAMAGED, LAST_RUN, home},
+};
 
 /// The peers of the last run, for a repair when the state is unreadable, and its space quota.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,17 +22,17 @@ pub struct LastRun {
 impl LastRun {
     /// Reads the file. A missing or damaged one counts as empty: each run writes it again.
     pub fn read(root: &Path) -> Self {
-        fs::read(root.join(LAST_RUN)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+        fs::read(home(root).join(LAST_RUN)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
     }
 
     pub fn write(&self, root: &Path) -> Result<(), DataDirError> {
-        replace_file(root, LAST_RUN, &serde_json::to_vec(self).expect("numbers and strings are JSON"))
+        replace_file(&home(root), LAST_RUN, &serde_json::to_vec(self).expect("numbers and strings are JSON"))
     }
 }
 
 /// Returns the reason if the directory is marked as damaged.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
-    let path = root.join(DAMAGED);
+    let path = home(root).join(DAMAGED);
     match fs::read(&path) {
         Ok(reason) => Ok(Some(String::from_utf8_lossy(&reason).into_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -40,11 +42,9 @@ pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].
 pub fn mark_damaged(root: &Path, reason: &str) -> Result<(), DataDirError> {
-    replace_file(root, DAMAGED, reason.as_bytes())
+    replace_file(&home(root), DAMAGED, reason.as_bytes())
 }
 
 pub fn mark_repaired(root: &Path) -> Result<(), DataDirError> {
-    let path = root.join(DAMAGED);
-    fs::remove_file(&path).map_err(io_error(&path))?;
-    sync_dir(root)
+    remove_files(&[home(root).join(DAMAGED)])
 }

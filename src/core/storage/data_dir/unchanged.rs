@@ -12,7 +12,13 @@ use std::{
 };
 
 use super::{
-    super::backend::Lmdb, DataDirError, LOST_AND_FOUND, StoredIdentity, files_in, io_error, is_unfinished, is_used, lock,
+    super::backend::Lmdb,
+    DataDirError, StoredIdentity, check_one_member,
+    etcd_files::has_etcd_files,
+    files::{files_in, files_with_extension, io_error},
+    is_unfinished, lock_if_present,
+    moves::Mark,
+    paths::{IDENTITY, LOCK, has_old_layout, home, state_dir, stored_state_file},
     read_identity,
 };
 
@@ -32,7 +38,7 @@ impl ReadOnlyDir {
     /// [`DataDirError::StateLost`] if the directory was never used.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
-        let unused = || DataDirError::StateLost { path: root.join("identity").display().to_string() };
+        let unused = || DataDirError::StateLost { path: home(root).join(IDENTITY).display().to_string() };
         let identity = read_identity(root)?.ok_or_else(unused)?;
         Ok(Self { root: root.to_path_buf(), identity, _lock: held })
     }
@@ -44,14 +50,14 @@ impl ReadOnlyDir {
 
     /// Opens the state. Fails with [`DataDirError::StateLost`] if its file is missing or empty.
     pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
-        Ok(Arc::new(Lmdb::open_read_only(&current_state(&self.root)?)?))
+        Ok(Arc::new(Lmdb::open_read_only(&stored_state_file(&self.root)?)?))
     }
 }
 
 /// A locked data directory of which any file may be damaged. Only its state file must exist.
 pub struct DamagedDir {
     pub state: PathBuf,
-    /// Whether `CURRENT` names no state file, so that the largest one was chosen.
+    /// Whether the state file is missing, so that the largest other one was chosen.
     pub is_guessed: bool,
     _lock: Option<File>,
 }
@@ -63,79 +69,38 @@ impl DamagedDir {
         if let Err(newer @ DataDirError::Newer { .. }) = read_identity(root) {
             return Err(newer);
         }
-        if let Ok(state) = current_state(root) {
+        if let Ok(state) = stored_state_file(root) {
             return Ok(Self { state, is_guessed: false, _lock: held });
         }
-        let folder = root.join("state");
-        let states = files_in(&folder)?.into_iter().filter(|path| path.extension().is_some_and(|kind| kind == "mdb"));
+        let folder = if has_old_layout(root) { root.join("state") } else { state_dir(root) };
+        let states = files_with_extension(&folder, &["mdb"])?.into_iter();
         let largest = states.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
         let state = largest.ok_or_else(|| io_error(&folder)(io::Error::other("it has no state file; restore a snapshot")))?;
         Ok(Self { state, is_guessed: true, _lock: held })
     }
 }
 
-/// Locks a complete directory of ours, if it has a lock file.
-fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
+/// Locks a complete directory of ours. A copy of a directory may lack the lock file; a server creates
+/// it before any other file.
+pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
-    if root.join("member").join("wal").is_dir() {
-        return Err(DataDirError::Etcd { path: root.display().to_string() });
+    let path = root.display().to_string();
+    check_one_member(root)?;
+    if has_etcd_files(root, None) {
+        return Err(DataDirError::Etcd { path });
     }
-    let lock_path = root.join("LOCK");
-    let held = match File::open(&lock_path) {
-        Ok(file) => {
-            lock(&file, root)?;
-            Some(file)
-        }
-        // A copy of a directory may lack the lock file. A server creates it before any other
-        // file.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        Err(error) => return Err(io_error(&lock_path)(error)),
-    };
-    if is_unfinished(root) {
-        return Err(DataDirError::Unfinished { path: root.display().to_string() });
+    let held = lock_if_present(&home(root), root)?;
+    if Mark::Layout.is_set(root) || Mark::Log.is_set(root) {
+        return Err(DataDirError::Moving { path });
     }
-    Ok(held)
+    if is_unfinished(root) { Err(DataDirError::Unfinished { path }) } else { Ok(held) }
 }
 
-/// Returns the path of the state file. Fails if it is missing or empty.
-fn current_state(root: &Path) -> Result<PathBuf, DataDirError> {
-    let state = root.join("state");
-    let current = state.join("CURRENT");
-    let lost = |path: &Path| DataDirError::StateLost { path: path.display().to_string() };
-    let name = match fs::read_to_string(&current) {
-        Ok(name) => name,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(lost(&current)),
-        Err(error) => return Err(io_error(&current)(error)),
-    };
-    let path = state.join(name.trim());
-    if !path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0) {
-        return Err(lost(&path));
-    }
-    Ok(path)
-}
-
-/// Returns whether a new member may use `root`: it does not exist, or contains only what is created
-/// before the first write.
-pub fn is_vacant(root: &Path) -> Result<bool, DataDirError> {
-    if is_used(root) {
-        return Ok(false);
-    }
-    let entries = match fs::read_dir(root) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
-        Err(error) => return Err(io_error(root)(error)),
-    };
-    for entry in entries {
-        let entry = entry.map_err(io_error(root))?;
-        let vacant = match entry.file_name().to_str() {
-            Some("LOCK" | LOST_AND_FOUND | "unfinished.tmp") => true,
-            Some("state" | "log") => {
-                let mut inner = fs::read_dir(entry.path()).map_err(io_error(&entry.path()))?;
-                inner.next().is_none()
-            }
-            _ => false,
-        };
-        if !vacant {
+/// Returns whether a new member may use `folder`: it has no files at any depth, except those that
+/// are created before the first write.
+pub fn is_vacant(folder: &Path) -> Result<bool, DataDirError> {
+    for path in files_in(folder)? {
+        if !(path.ends_with(LOCK) || path.ends_with("unfinished.tmp") || path.is_dir() && is_vacant(&path)?) {
             return Ok(false);
         }
     }

@@ -20,8 +20,8 @@ use std::{
     path::Path,
 };
 
-/// Name of the file. It is in the same directory as the log.
-pub(super) const NAME: &str = "durable";
+use crate::data_dir::paths::DURABLE_MARK;
+
 const SLOT_PLACES: [u64; 2] = [0, 512];
 const WORDS_BYTES: usize = 24;
 const SLOT_BYTES: usize = WORDS_BYTES + 4;
@@ -35,7 +35,7 @@ pub(super) struct Mark {
 
 /// Reads the mark of the log in `directory`. Returns the start of the log if there is none.
 pub(super) fn read(directory: &Path) -> Result<Mark> {
-    match File::open(directory.join(NAME)) {
+    match File::open(directory.join(DURABLE_MARK)) {
         Ok(file) => Ok(slots(&file)?.1),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Mark::default()),
         Err(error) => Err(error),
@@ -74,7 +74,7 @@ pub(super) struct Marker {
 impl Marker {
     /// Opens the mark of the log in `directory`, or creates one.
     pub(crate) fn open(directory: &Path) -> Result<Self> {
-        let file = File::options().create(true).truncate(false).read(true).write(true).open(directory.join(NAME))?;
+        let file = File::options().create(true).truncate(false).read(true).write(true).open(directory.join(DURABLE_MARK))?;
         let (count, mark) = slots(&file)?;
         Ok(Self { file, count, mark })
     }
@@ -122,7 +122,7 @@ mod tests {
         let mut marker = Marker::open(dir.path()).unwrap();
         marker.advance(Mark { file: 4, bytes: 1 }).unwrap();
         assert_eq!(read(dir.path()).unwrap(), Mark { file: 4, bytes: 1 });
-        let path = dir.path().join(NAME);
+        let path = dir.path().join(DURABLE_MARK);
         let mut bytes = std::fs::read(&path).unwrap();
         // The fifth mark is in the second slot.
         bytes[SLOT_PLACES[1] as usize + 16] ^= 1;
@@ -135,7 +135,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut marker = Marker::open(dir.path()).unwrap();
         (1..=2).for_each(|bytes| marker.advance(Mark { file: 3, bytes }).unwrap());
-        let path = dir.path().join(NAME);
+        let path = dir.path().join(DURABLE_MARK);
         let good = std::fs::read(&path).unwrap();
         quorate_testing::mangle::never_panics_with_cases(500, &[good], |bytes| {
             std::fs::write(&path, bytes).unwrap();

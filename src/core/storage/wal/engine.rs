@@ -28,7 +28,10 @@ use super::{
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
     tail::{self, End},
 };
-use crate::disk_space::DiskSpace;
+use crate::{
+    data_dir::paths::{DURABLE_MARK, log_files},
+    disk_space::DiskSpace,
+};
 use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
 
 /// The engine can store many logs. We use one.
@@ -102,12 +105,9 @@ impl EngineLog {
 
     /// Removes the log in `directory`, which may be damaged, and creates an empty one. Other files stay.
     pub fn recreate(directory: &Path) -> Result<Self, LogFault> {
-        let io = |error: std::io::Error| LogFault::Io { place: directory.display().to_string(), detail: error.to_string() };
-        for entry in std::fs::read_dir(directory).map_err(io)? {
-            let path = entry.map_err(io)?.path();
-            if path.ends_with(durable::NAME) || path.extension().is_some_and(|kind| kind == "raftlog" || kind == "rewrite") {
-                std::fs::remove_file(path).map_err(io)?;
-            }
+        let io = |detail: String| LogFault::Io { place: directory.display().to_string(), detail };
+        for path in log_files(directory).map_err(|error| io(error.to_string()))? {
+            std::fs::remove_file(path).map_err(|error| io(error.to_string()))?;
         }
         Self::open(directory)
     }
@@ -358,7 +358,7 @@ fn link_files(directory: &Path, scratch: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(&directory)? {
         let entry = entry?;
         let name = entry.file_name();
-        if name == durable::NAME {
+        if name == DURABLE_MARK {
             std::fs::copy(entry.path(), scratch.join(&name))?;
         } else if entry.path().extension().is_some() {
             std::os::unix::fs::symlink(entry.path(), scratch.join(&name))?;

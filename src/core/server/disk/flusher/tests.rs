@@ -173,7 +173,7 @@ impl World {
     }
 
     fn files(&self) -> usize {
-        std::fs::read_dir(self.root.path().join("state")).unwrap().count()
+        std::fs::read_dir(self.root.path().join("member/snap")).unwrap().count()
     }
 }
 
@@ -558,8 +558,9 @@ fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
     defragment(&flusher).unwrap();
     first.try_recv().unwrap().unwrap();
     // The replaced file may vanish meanwhile.
-    let files =
-        std::fs::read_dir(world.root.path().join("state")).unwrap().filter_map(|file| std::fs::read(file.unwrap().path()).ok());
+    let files = std::fs::read_dir(world.root.path().join("member/snap"))
+        .unwrap()
+        .filter_map(|file| std::fs::read(file.unwrap().path()).ok());
     let has = |bytes: &[u8], value: &[u8]| bytes.windows(value.len()).any(|window| window == value);
     let with_data: Vec<_> = files.filter(|bytes| has(bytes, b"value 3")).collect();
     assert!(matches!(&with_data[..], [file] if !has(file, b"value 1")));

@@ -44,9 +44,9 @@ impl Environment {
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
     /// "input/output error".
     fn explain_write_error(&self, error: BackendError) -> BackendError {
-        let path = self.env.path();
-        let full = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
-        if full { BackendError::DiskFull { path: path.display().to_string(), reason: error.to_string() } } else { error }
+        let disk = rustix::fs::fstatvfs(&self.file.handle.0);
+        let full = disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
+        if full { BackendError::DiskFull { path: self.file.place.clone(), reason: error.to_string() } } else { error }
     }
 }
 

@@ -95,7 +95,7 @@ impl Measurement {
 
 /// Moves about `bytes_max` bytes of records to the front tree. `false` if the disk is too full.
 fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
-    let free = DiskSpace::of(environment.env.path()).map_or(u64::MAX, |disk| disk.free);
+    let free = environment.env.path().parent().and_then(DiskSpace::of).map_or(u64::MAX, |disk| disk.free);
     environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(environment)?;

@@ -1,0 +1,96 @@
+//! Converts the data directory of an etcd member in place, so that it continues as the same member.
+//!
+//! The state gets exactly what etcd's database has, and the log gets the entries after it. The
+//! running member applies those that are committed. So each member can convert its own directory,
+//! however their logs differ. `data_dir/etcd_files.rs` in `quorate-storage` exchanges the files.
+
+use std::{
+    fs::{self, File},
+    path::PathBuf,
+    sync::Arc,
+};
+
+use super::{
+    error::{BackupError, at, io_at},
+    etcd_member::EtcdMember,
+    file::open,
+};
+use crate::offline::recovery::DataPaths;
+use quorate_raft::{HardState, LogStore, LogWrite};
+use quorate_state::etcd::{Extensions, import, is_unused, records_hash};
+use quorate_storage::{
+    backend::{Durable, Lmdb},
+    data_dir::{
+        DataDir,
+        etcd_files::{check_no_own_files, etcd_log_dir, etcd_log_files, has_etcd_files},
+        paths::state_file,
+    },
+    wal::EngineLog,
+};
+
+/// Entries in one write of the log.
+const ENTRIES_PER_WRITE: usize = 256;
+
+/// Returns whether a directory must be converted.
+///
+/// A database without data and without a log is removed. etcd leaves one if its first start fails.
+pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
+    let (root, wal_dir, database) = (&paths.data_dir, paths.wal_dir.as_deref(), state_file(&paths.data_dir));
+    if !has_etcd_files(root, wal_dir) {
+        return Ok(false);
+    }
+    check_no_own_files(root, wal_dir)?;
+    if etcd_log_dir(root, wal_dir).is_some() || !is_unused(&open(&database, false)?).map_err(at(&database))? {
+        return Ok(true);
+    }
+    fs::remove_file(&database).map(|()| false).map_err(io_at(&database))
+}
+
+/// Converts the directory that `etcd` was opened from. `progress` is called with the bytes that are
+/// converted, and the size of the database.
+///
+/// # Errors
+/// If the data is damaged or the disk lacks space. The directory is still etcd's then.
+pub fn convert(etcd: EtcdMember, paths: &DataPaths, name: &str, progress: &mut dyn FnMut(u64, u64)) -> Result<(), BackupError> {
+    // The files in `--wal-dir` are copied if they are on another file system.
+    let copied = paths.wal_dir.as_deref().map(etcd_log_files).transpose()?.unwrap_or_default();
+    etcd.check_space(paths, copied.iter().filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum())?;
+    let dir = DataDir::begin_conversion(&paths.data_dir, paths.wal_dir.as_deref())?;
+    let mut fill = || {
+        let state = write_state(&etcd, &dir, progress)?;
+        write_log(&etcd, &dir)?;
+        dir.set_identity(etcd.log.cluster_id, etcd.log.member_id, name)?;
+        Ok::<_, BackupError>(state)
+    };
+    // If the removal fails too, the next start repeats it.
+    let state = fill().inspect_err(|_| drop(dir.cancel_conversion()))?;
+    Ok(dir.finish_conversion(&state)?)
+}
+
+/// Writes a new state file, compares its hash with that of the database, and syncs it.
+fn write_state(etcd: &EtcdMember, dir: &DataDir, progress: &mut dyn FnMut(u64, u64)) -> Result<PathBuf, BackupError> {
+    let (path, total) = (dir.new_state_path(), etcd.database.bytes());
+    let state = Arc::new(Lmdb::open_unsynced(&path)?);
+    let file = File::open(&path).map_err(io_at(&path))?;
+    let expected = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)).map_err(at(&etcd.path))?;
+    Extensions::read(&etcd.database).map_err(at(&etcd.path))?.add_to(&(state.clone() as _))?;
+    etcd.begin_log(Arc::clone(&state))?.flush()?;
+    let found = records_hash(state.read()?.as_ref())?;
+    if found != expected {
+        return Err(BackupError::OtherHash { found, expected });
+    }
+    drop(state);
+    file.sync_all().map_err(io_at(&path))?;
+    Ok(path)
+}
+
+fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), BackupError> {
+    let (log, start, old) = (EngineLog::open(dir.log())?, etcd.log.start, etcd.log.hard_state);
+    log.write(&[LogWrite { reset: Some(start), ..LogWrite::default() }])?;
+    for entries in etcd.entries.chunks(ENTRIES_PER_WRITE) {
+        log.write(&[LogWrite { entries: entries.to_vec(), ..LogWrite::default() }])?;
+    }
+    // etcd writes the commit index later than the database.
+    let hard_state = Some(HardState { commit: old.commit.max(start.index), ..old });
+    Ok(log.write(&[LogWrite { hard_state, ..LogWrite::default() }])?)
+}

@@ -1,0 +1,56 @@
+//! Starts on the data directory of an etcd member, by converting it.
+
+use std::time::Duration;
+
+use super::{error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts};
+use crate::{
+    clock::now,
+    config::ServerConfig,
+    offline::{
+        backup::{BackupError, EtcdMember, Source, convert},
+        recovery::DataPaths,
+    },
+};
+use quorate_storage::data_dir::etcd_files::kept_etcd_files;
+
+/// Shortest time between two lines about the progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) fn paths_of(config: &ServerConfig) -> DataPaths {
+    DataPaths { data_dir: config.data_dir.clone(), wal_dir: config.wal_dir.clone() }
+}
+
+/// Converts the directory, and answers `/livez` meanwhile. The process may end at any moment.
+pub(crate) async fn convert_directory(config: &ServerConfig, ports: &BoundPorts) -> Result<(), ServeError> {
+    tokio::select! {
+        converted = check_and_convert(config) => converted,
+        never = ports.answer_probes() => match never {},
+    }
+}
+
+async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
+    let (source, began) = (Source::Member(paths_of(config)), now());
+    let etcd = run_blocking(move || EtcdMember::open(&source)).await?;
+    // A forced new cluster has no other members.
+    if !config.force_new_cluster {
+        refuse_etcd_peers(config, &etcd.peer_urls()).await?;
+    }
+    tracing::info!(data_dir = %config.data_dir.display(), "converting the files of etcd");
+    let (paths, name, mut logged) = (paths_of(config), config.name.clone(), now());
+    let mut progress = move |bytes, total| {
+        if now() - logged >= PROGRESS_INTERVAL {
+            tracing::info!(bytes, total, "converting the files of etcd");
+            logged = now();
+        }
+    };
+    run_blocking(move || convert(etcd, &paths, &name, &mut progress)).await?;
+    let kept = kept_etcd_files(&config.data_dir);
+    tracing::info!(took = ?(now() - began), kept = %kept.display(), "converted the files of etcd; the hashes agree");
+    Ok(())
+}
+
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
+) -> Result<T, ServeError> {
+    Ok(tokio::task::spawn_blocking(work).await.map_err(|panic| ServeError::Fault(panic.to_string()))??)
+}

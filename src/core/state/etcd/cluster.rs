@@ -1,0 +1,178 @@
+//! The members and the version of an etcd cluster: in the database, and in the v2 store.
+//!
+//! etcd 3.4 and 3.5 take them from the v2 store, and their database may list other members. Later
+//! versions take them from the database. The v2 store is a tree of JSON objects:
+//!
+//! ```text
+//! /0/members/ID/raftAttributes   peer URLs, and whether it is a learner
+//! /0/members/ID/attributes       name and client URLs
+//! /0/removed_members/ID
+//! /0/version
+//! /1/...                         the keys of the v2 API
+//! ```
+//!
+//! Source: etcd 3.5, `server/etcdserver/api/membership/store.go`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    buckets::{CLUSTER, CLUSTER_VERSION, DOWNGRADE, Downgrade, MEMBERS, MEMBERS_REMOVED},
+    error::{EtcdFileError, Result, damaged},
+    inspect::rows_of,
+};
+use crate::{
+    apply::{Command, V2Request},
+    membership::{Member, MemberChange, Membership},
+};
+use quorate_storage::{
+    backend::Generation,
+    bbolt::{Database, ReadAt},
+    etcd_log::EtcdLog,
+};
+
+/// A file or directory of the v2 store.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Node {
+    path: String,
+    value: String,
+    /// `None` for a file.
+    children: Option<BTreeMap<String, Node>>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Store {
+    root: Node,
+    current_version: u32,
+}
+
+impl Node {
+    /// Adds the files at and below this node, by path.
+    fn list(self, files: &mut BTreeMap<String, String>) {
+        match self.children {
+            Some(children) => children.into_values().for_each(|child| child.list(files)),
+            None => files.extend([(self.path, self.value)]),
+        }
+    }
+
+    /// Returns the node at a path, and creates it and its parents if needed.
+    fn create(&mut self, path: &str) -> &mut Self {
+        path.split('/').skip(1).fold(self, |node, name| {
+            let path = format!("{}/{name}", node.path.trim_end_matches('/'));
+            node.children.get_or_insert_default().entry(name.to_owned()).or_insert(Self { path, ..Self::default() })
+        })
+    }
+}
+
+/// Returns the v2 store of a cluster without v2 keys.
+pub fn v2_store(members: &Membership) -> Vec<u8> {
+    let mut root = Node { path: "/".into(), ..Node::default() };
+    root.create("/1").children = Some(BTreeMap::new());
+    for (member, file) in members.iter().flat_map(|member| [(member, "attributes"), (member, "raftAttributes")]) {
+        // etcd takes the fields that it needs from each file.
+        root.create(&format!("/0/members/{:x}/{file}", member.id)).value =
+            String::from_utf8_lossy(&member.to_json()).into_owned();
+    }
+    members.removed().for_each(|id| _ = root.create(&format!("/0/removed_members/{id:x}")));
+    if let Some(version) = members.cluster_version() {
+        version.clone_into(&mut root.create("/0/version").value);
+    }
+    serde_json::to_vec(&Store { root, current_version: 2 }).expect("numbers and strings are JSON")
+}
+
+/// Returns the members and versions at the start of `log`. `v2_store` is that of its last snapshot,
+/// and is called only if the cluster still uses one.
+///
+/// # Errors
+/// [`EtcdFileError::V2Keys`] if the v2 API has keys, or the log may add one.
+pub fn read_cluster(
+    file: &Database<impl ReadAt>,
+    log: &EtcdLog,
+    v2_store: impl FnOnce() -> Result<Vec<u8>>,
+) -> Result<Membership> {
+    let (mut members, unused) = (Membership::default(), &Generation::default());
+    let mut downgrade = None;
+    for (key, value) in rows_of(file, CLUSTER)? {
+        if key == CLUSTER_VERSION {
+            members.set_cluster_version(String::from_utf8_lossy(&value).into_owned(), unused);
+        } else if key == DOWNGRADE {
+            let found: Downgrade = serde_json::from_slice(&value).map_err(|_| damaged(CLUSTER, &key, "it is malformed"))?;
+            downgrade = found.enabled.then_some(found.target_version);
+        }
+    }
+    let mut v2 = BTreeMap::new();
+    let uses_v2_store = members.is_before("3.6");
+    if uses_v2_store && log.snapshot.index > 0 {
+        serde_json::from_slice::<Store>(&v2_store()?).map_err(|_| EtcdFileError::V2Store)?.root.list(&mut v2);
+    }
+    check_no_v2_keys(v2.keys().cloned().collect(), log)?;
+    // A restore by etcd 3.7 may leave the members out of the v2 store.
+    if uses_v2_store && (log.snapshot.index == 0 || v2.keys().any(|path| path.starts_with("/0/members/"))) {
+        members_of_v2_store(&v2, log, &mut members).ok_or(EtcdFileError::V2Store)?;
+    } else {
+        for (key, value) in rows_of(file, MEMBERS)? {
+            members.set(Member::from_json(&value).ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?, unused);
+        }
+        for (key, _) in rows_of(file, MEMBERS_REMOVED)? {
+            let id = u64::from_str_radix(&String::from_utf8_lossy(&key), 16);
+            members.remove(id.map_err(|_| damaged(MEMBERS_REMOVED, &key, "the key is not an id"))?, unused);
+        }
+    }
+    members.set_downgrade(downgrade, unused);
+    Ok(members)
+}
+
+/// Adds the members of the store, and applies the entries after it. `None` if one is malformed.
+fn members_of_v2_store(files: &BTreeMap<String, String>, log: &EtcdLog, members: &mut Membership) -> Option<()> {
+    let unused = &Generation::default();
+    // A member's `attributes` come before its `raftAttributes`.
+    for (path, value) in files {
+        let id = |hex| u64::from_str_radix(hex, 16).ok();
+        match path.split('/').collect::<Vec<_>>()[..] {
+            ["", "0", "members", hex, "attributes"] => {
+                members.set(Member { id: id(hex)?, ..Member::from_json(value.as_bytes())? }, unused);
+            }
+            ["", "0", "members", hex, "raftAttributes"] => {
+                let (id, Member { peer_urls, is_learner, .. }) = (id(hex)?, Member::from_json(value.as_bytes())?);
+                members.set(Member { id, peer_urls, is_learner, ..members.get(id).cloned().unwrap_or_default() }, unused);
+            }
+            ["", "0", "removed_members", hex] => members.remove(id(hex)?, unused),
+            _ => {}
+        }
+    }
+    for entry in &log.replayed {
+        if entry.kind != 0 {
+            let mut change = MemberChange::from_etcd(entry.data.clone())?;
+            change.learners_max = 1;
+            // A refused change has had no effect in etcd either.
+            let _ = members.apply(&change, unused);
+        } else if let Some(Command::MemberAttributes(set)) = V2Request::of(&entry.data).map(|request| request.command()) {
+            let own = set.member_attributes?;
+            members.set_attributes(set.member_id, own.name, own.client_urls, unused);
+        }
+    }
+    Some(())
+}
+
+/// Follows the v2 requests of the log. A key counts as deleted only if that is certain.
+fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
+    for entry in log.replayed.iter().chain(&log.entries).filter(|entry| entry.kind == 0) {
+        let Some(request) = V2Request::of(&entry.data) else { continue };
+        let path = String::from_utf8_lossy(&request.path).trim_end_matches('/').to_owned();
+        let is_certain = request.previous_value.is_empty() && request.previous_index == 0;
+        match request.method.as_str() {
+            "PUT" if !request.directory => paths.extend([path]),
+            "POST" => paths.extend([format!("{path}/")]),
+            "DELETE" if is_certain && entry.index <= log.hard_state.commit && path != "/1" => {
+                paths.remove(&path);
+                let below = format!("{path}/");
+                paths.retain(|kept| !request.recursive || !kept.starts_with(&below));
+            }
+            _ => {}
+        }
+    }
+    paths.iter().find_map(|path| path.strip_prefix("/1/")).map_or(Ok(()), |key| Err(EtcdFileError::V2Keys(key.to_owned())))
+}

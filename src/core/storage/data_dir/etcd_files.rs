@@ -1,0 +1,184 @@
+//! Exchanges etcd's files for ours in the same directory, and back.
+//!
+//! The format of `member/snap/db` decides whose directory it is. Each program stops at the other's
+//! format, and ignores the other's remaining files. So both directions have the same steps:
+//!
+//! 1. Set a mark, and write the new files beside the old ones.
+//! 2. Rename the new database to `member/snap/db`.
+//! 3. Put the old files away, and remove the mark.
+//!
+//! After a crash, the next start undoes step 1 or completes step 3.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+use super::{
+    DataDir, DataDirError, Result,
+    files::{files_with_extension, io_error, make_dir, sync_dir},
+    moves::{Mark, link_or_copy, move_files, remove_files},
+    paths::{DAMAGED, IDENTITY, LAST_RUN, LOCK, log_dir, log_files, member_dir, state_dir, state_file},
+    unused_states,
+};
+use crate::{backend::is_state_file, bbolt::Database};
+
+/// The folder in which a converted member keeps etcd's files. etcd never looks for files there.
+pub fn kept_etcd_files(root: &Path) -> PathBuf {
+    root.join("member/etcd-backup")
+}
+
+/// Removes the folder of [`kept_etcd_files`], if it exists.
+pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
+    let kept = kept_etcd_files(root);
+    match fs::remove_dir_all(&kept) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_error(&kept)(error)),
+        _ => Ok(()),
+    }
+}
+
+/// Whether the directory has etcd's database, or etcd's log without a member of ours.
+pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> bool {
+    has_etcd_database(root) || (!member_dir(root).join(IDENTITY).exists() && etcd_log_dir(root, wal_dir).is_some())
+}
+
+fn has_etcd_database(root: &Path) -> bool {
+    File::open(state_file(root)).is_ok_and(|file| Database::has_header(&file))
+}
+
+/// Returns the directory with etcd's log. That is `member/wal` if `wal_dir` has none, as after a
+/// restore without that flag.
+pub fn etcd_log_dir(root: &Path, wal_dir: Option<&Path>) -> Option<PathBuf> {
+    [log_dir(root, wal_dir), log_dir(root, None)].into_iter().find(|dir| etcd_log_files(dir).is_ok_and(|files| !files.is_empty()))
+}
+
+/// Returns the files of etcd's log in a directory.
+pub fn etcd_log_files(dir: &Path) -> Result<Vec<PathBuf>> {
+    files_with_extension(dir, &["wal"])
+}
+
+/// Returns etcd's Raft snapshots, and the databases that it has received.
+fn etcd_snapshots(root: &Path) -> Result<Vec<PathBuf>> {
+    files_with_extension(&state_dir(root), &["snap", "db"])
+}
+
+/// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left them.
+pub fn check_no_own_files(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
+    let mut own = vec![member_dir(root).join(IDENTITY), root.join(IDENTITY)];
+    own.extend([log_files(&log_dir(root, wal_dir))?, log_files(&log_dir(root, None))?].concat());
+    match own.iter().find(|path| path.exists()) {
+        Some(own) if !Mark::FromEtcd.is_set(root) && !Mark::ToEtcd.is_set(root) => {
+            Err(DataDirError::Mixed { path: root.display().to_string(), own: own.display().to_string() })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Removes our files from a directory that has etcd's database.
+///
+/// The file `directories` stays. Members that were not exported recognize this one by it.
+fn remove_own_files(root: &Path, log: &Path) -> Result<()> {
+    remove_files(&[unused_states(root)?, vec![state_dir(root).join("db-lock")]].concat())?;
+    for log in [log, &log_dir(root, None)].into_iter().filter(|log| log.is_dir()) {
+        remove_files(&[log_files(log)?, vec![log.join(LOCK)]].concat())?;
+    }
+    remove_kept_etcd_files(root)?;
+    remove_files(&[IDENTITY, LAST_RUN, DAMAGED].map(|name| member_dir(root).join(name)))?;
+    Mark::FromEtcd.remove(root)?;
+    Mark::ToEtcd.remove(root)
+}
+
+impl DataDir {
+    /// Locks a directory of etcd, and begins its conversion. The caller writes a new state, the log
+    /// and the identity, and then calls [`Self::finish_conversion`].
+    ///
+    /// # Errors
+    /// [`DataDirError::Locked`], and those of [`check_no_own_files`].
+    pub fn begin_conversion(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
+        check_no_own_files(root, wal_dir)?;
+        let dir = Self::lock(root, wal_dir)?;
+        dir.cancel_conversion()?;
+        Mark::FromEtcd.set(root)?;
+        Ok(dir)
+    }
+
+    /// Removes what an unfinished conversion has written.
+    pub fn cancel_conversion(&self) -> Result<()> {
+        // Another process may have finished a conversion just before this one got the lock.
+        if File::open(state_file(&self.root)).is_ok_and(|file| is_state_file(&file)) {
+            return Err(DataDirError::Locked { path: self.root.display().to_string() });
+        }
+        remove_own_files(&self.root, &self.log)
+    }
+
+    /// Replaces etcd's database by a complete and synced state file.
+    pub fn finish_conversion(&self, state: &Path) -> Result<()> {
+        let kept = kept_etcd_files(&self.root).join("snap");
+        make_dir(&kept)?;
+        link_or_copy(&state_file(&self.root), &kept.join("db"))?;
+        sync_dir(&kept)?;
+        self.install_state(state)?;
+        self.put_etcd_files_away()
+    }
+
+    /// Completes a conversion that has replaced the database, or undoes an export that has not.
+    pub(super) fn put_etcd_files_away(&self) -> Result<()> {
+        let root = &self.root;
+        if Mark::FromEtcd.is_set(root) {
+            let keep = |files: Vec<PathBuf>, folder: &str| {
+                let to = kept_etcd_files(root).join(folder);
+                if files.is_empty() { Ok(()) } else { make_dir(&to).and_then(|()| move_files(&files, &to)) }
+            };
+            keep(etcd_snapshots(root)?, "snap")?;
+            for (log, folder) in [(&log_dir(root, None), "wal"), (&self.log, "wal-dir")] {
+                keep(etcd_log_files(log)?, folder)?;
+                // These are empty files that etcd has prepared for its log.
+                remove_files(&["0.tmp", "1.tmp"].map(|name| log.join(name)))?;
+            }
+            Mark::FromEtcd.remove(root)?;
+        }
+        if Mark::ToEtcd.is_set(root) { undo_export(root, &self.log) } else { Ok(()) }
+    }
+}
+
+/// Completes or undoes an interrupted conversion or export. Returns whether the directory is etcd's.
+pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
+    let is_etcds = has_etcd_database(root);
+    if is_etcds {
+        check_no_own_files(root, wal_dir)?;
+    }
+    if Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root) {
+        if is_etcds { DataDir::lock(root, wal_dir)?.cancel_conversion()? } else { drop(DataDir::open(root, wal_dir)?) }
+    }
+    Ok(is_etcds)
+}
+
+/// Replaces our files by etcd's. The caller holds the directory's lock.
+///
+/// `write` gets a path for the database. It writes that file, the Raft snapshot and the log, and
+/// syncs them. If it fails, the directory is left as it was.
+pub fn export<E: From<DataDirError>>(
+    root: &Path,
+    log: &Path,
+    write: impl FnOnce(&Path) -> std::result::Result<(), E>,
+) -> std::result::Result<(), E> {
+    if let Some(other) = [etcd_log_files(log)?, etcd_snapshots(root)?].concat().first() {
+        return Err(DataDirError::StrayEtcdFile { path: other.display().to_string() }.into());
+    }
+    Mark::ToEtcd.set(root)?;
+    let (states, database) = (state_dir(root), state_dir(root).join("export.mdb"));
+    // If the removal fails too, the next start or export repeats it.
+    write(&database).inspect_err(|_| drop(undo_export(root, log)))?;
+    sync_dir(log)?;
+    sync_dir(&states)?;
+    fs::rename(&database, state_file(root)).map_err(io_error(&database))?;
+    sync_dir(&states)?;
+    Ok(remove_own_files(root, log)?)
+}
+
+fn undo_export(root: &Path, log: &Path) -> Result<()> {
+    remove_files(&etcd_log_files(log)?)?;
+    remove_files(&[etcd_snapshots(root)?, unused_states(root)?].concat())?;
+    Mark::ToEtcd.remove(root)
+}

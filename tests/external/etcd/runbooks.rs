@@ -1,0 +1,394 @@
+//! What operators do with etcd's directories, step by step.
+//!
+//! Each runbook begins with a cluster of a real etcd release. It runs twice for each release: as the
+//! control with that etcd alone, and with Quorate in its place.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        self, AuthUserAddRequest, LeaseGrantRequest, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
+        MemberRemoveRequest, MemberUpdateRequest, PutRequest,
+    },
+};
+use tokio::time::timeout;
+
+use crate::{
+    common::{
+        Clients, Cluster, Member, ServerCommand,
+        auth::{self, with_token},
+        blocking::{quorate, run},
+        http,
+        migration::{Facts, facts, text, write_randomly},
+        wait_for, wait_until,
+    },
+    programs::{self, ETCD_RELEASES},
+};
+
+/// With these flags, etcd takes Raft snapshots soon, and accepts changes of members at once.
+const FLAGS: [&str; 3] = ["--bcrypt-cost=4", "--snapshot-count=100", "--strict-reconfig-check=false"];
+
+/// The programs of one run.
+struct Programs {
+    release: &'static str,
+    etcd: ServerCommand,
+    /// The server that takes etcd's place, and the program for its `snapshot restore`.
+    server: ServerCommand,
+    restorer: PathBuf,
+    etcdutl: PathBuf,
+    is_control: bool,
+}
+
+async fn each_run(runbook: impl AsyncFn(&Programs)) {
+    let etcdutl = programs::etcd_release(ETCD_RELEASES[2]).await.join("etcdutl");
+    for (release, is_control) in ETCD_RELEASES.into_iter().flat_map(|release| [(release, true), (release, false)]) {
+        println!("etcd {release}, control: {is_control}");
+        let etcd = ServerCommand::from_line(text(&programs::etcd_release(release).await.join("etcd")));
+        let (server, restorer) = if is_control {
+            (etcd.clone(), etcdutl.clone())
+        } else {
+            (ServerCommand::under_test(), env!("CARGO_BIN_EXE_quorate").into())
+        };
+        runbook(&Programs { release, etcd, server, restorer, etcdutl: etcdutl.clone(), is_control }).await;
+    }
+}
+
+impl Programs {
+    /// Starts etcd, and gives it keys, leases and users. The second member has a `--wal-dir`.
+    async fn filled_etcd(&self, size: usize) -> Cluster {
+        let mut cluster = Cluster::prepare(&self.etcd, size, &FLAGS);
+        cluster.members.iter_mut().skip(1).take(1).for_each(|member| member.add_flags(&[&wal_flag(member)]));
+        start(&mut cluster.members, &self.etcd).await;
+        let mut clients = cluster.clients().await;
+        write_randomly(&mut clients, 1, 300).await;
+        auth::enable(&mut clients, &[(Type::Readwrite, "app/", "app0")]).await;
+        cluster
+    }
+
+    /// Stops the members, and starts etcd on their directories again.
+    async fn go_back(&self, members: &mut [Member]) {
+        members.iter_mut().for_each(Member::kill);
+        for member in members.iter().filter(|_| !self.is_control) {
+            let wal = member.flags().iter().filter(|flag| flag.starts_with("--wal-dir")).map(String::as_str);
+            quorate(&["migrate", "export", "--in-place", text(&member.data_dir)].into_iter().chain(wal).collect::<Vec<_>>());
+        }
+        start(members, &self.etcd).await;
+    }
+}
+
+fn wal_flag(member: &Member) -> String {
+    format!("--wal-dir={}-wal", member.data_dir.display())
+}
+
+async fn start(members: &mut [Member], server: &ServerCommand) {
+    for member in &mut *members {
+        member.set_command(server);
+        member.start();
+    }
+    for member in members {
+        member.ready().await.unwrap_or_else(|log| panic!("{log}"));
+    }
+}
+
+/// What must stay the same: the data, the id of the cluster, its members, and its version.
+#[derive(Debug, PartialEq)]
+struct State {
+    data: Facts,
+    cluster_id: u64,
+    members: Vec<etcdserverpb::Member>,
+    version: String,
+}
+
+async fn as_root(member: &Member) -> (Clients, String) {
+    let mut clients = Clients::to(&member.endpoint()).await;
+    let token = auth::log_in(&mut clients, "root").await;
+    (clients, token)
+}
+
+/// Returns the state, which must be the same at all running members.
+async fn state(members: &[Member]) -> State {
+    let mut found = Vec::new();
+    for member in members.iter().filter(|member| member.is_running()) {
+        let version = wait_for("the cluster has a version", async || {
+            let version = http::get(&member.endpoint(), "/version").await.1["etcdcluster"].as_str()?.to_owned();
+            (!["not_decided", "3.0.0"].contains(&version.as_str())).then_some(version)
+        })
+        .await;
+        let (mut clients, token) = as_root(member).await;
+        let list =
+            clients.cluster.member_list(with_token(&token, MemberListRequest { linearizable: true })).await.unwrap().into_inner();
+        let (data, cluster_id) = (facts(&member.endpoint()).await, list.header.unwrap().cluster_id);
+        found.push(State { data, cluster_id, members: list.members, version });
+    }
+    assert!(found.windows(2).all(|pair| pair[0] == pair[1]), "the members differ");
+    found.pop().unwrap()
+}
+
+/// Adds a user, a lease and keys.
+async fn change(member: &Member, number: i64) {
+    let (mut clients, token) = as_root(member).await;
+    let user = AuthUserAddRequest { name: format!("user{number}"), password: auth::PASSWORD.into(), ..Default::default() };
+    clients.auth.user_add(with_token(&token, user)).await.unwrap();
+    let lease = 100 + number;
+    clients.lease.lease_grant(with_token(&token, LeaseGrantRequest { id: lease, ttl: 3600 })).await.unwrap();
+    for key in 0..20 {
+        clients.kv.put(with_token(&token, PutRequest { lease, ..auth::put(&format!("app/{number}/{key}")) })).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn swap_and_roll_back() {
+    each_run(async |programs| {
+        let mut cluster = programs.filled_etcd(3).await;
+        let members = &mut cluster.members;
+        let before = state(members).await;
+        assert_eq!(before.version[..3], programs.release[..3]);
+        members[0].kill();
+        members[1].kill();
+        members[2].terminate().await;
+        start(members, &programs.server).await;
+        assert_eq!(state(members).await, before);
+        for round in 0..2 {
+            // The members are killed at once, so the last changes are only in their logs.
+            change(&members[0], round).await;
+            let changed = state(members).await;
+            programs.go_back(members).await;
+            assert_eq!(state(members).await, changed);
+            auth::log_in(&mut Clients::to(&members[2].endpoint()).await, &format!("user{round}")).await;
+            members.iter_mut().for_each(Member::kill);
+            start(members, &programs.server).await;
+            assert_eq!(state(members).await, changed);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn swap_with_unequal_logs_and_a_pending_change_of_members() {
+    const PENDING: &str = "http://127.0.0.1:9";
+    each_run(async |programs| {
+        let mut cluster = programs.filled_etcd(3).await;
+        let token = as_root(&cluster.members[0]).await.1;
+        let leader = auth::leader(&cluster, &token).await;
+        let members = &mut cluster.members;
+        members.swap(0, leader);
+        members[1].kill();
+        change(&members[0], 0).await;
+        let before = state(members).await;
+        let (mut clients, token) = as_root(&members[0]).await;
+        members[2].kill();
+        let add = MemberAddRequest { peer_ur_ls: vec![PENDING.into()], is_learner: true };
+        let added = timeout(Duration::from_secs(1), clients.cluster.member_add(with_token(&token, add))).await;
+        assert!(!matches!(added, Ok(Ok(_))), "there is no quorum");
+        members[0].kill();
+        // On a slow machine, the leader may have stepped down before it got the change.
+        let logs = [members[0].data_dir.join("member/wal"), format!("{}-wal", members[0].data_dir.display()).into()];
+        let files = logs.iter().flat_map(fs::read_dir).flatten().map(|file| file.unwrap().path());
+        let is_pending = files
+            .filter(|path| path.extension().is_some_and(|kind| kind == "wal"))
+            .any(|path| regex::bytes::Regex::new(&format!("{PENDING}\"")).unwrap().is_match(&fs::read(path).unwrap()));
+        println!("the change is in the log: {is_pending}");
+        // Of these two, only the old leader can win.
+        start(&mut members[..2], &programs.server).await;
+        start(&mut members[2..], &programs.server).await;
+        let after = state(members).await;
+        assert_eq!(after.data, before.data);
+        let (learners, voters): (Vec<_>, Vec<_>) = after.members.iter().cloned().partition(|member| member.is_learner);
+        assert_eq!((voters, learners.len()), (before.members, usize::from(is_pending)));
+        programs.go_back(members).await;
+        assert_eq!(state(members).await, after);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn remove_a_member_and_add_it_again() {
+    each_run(async |programs| {
+        let mut cluster = programs.filled_etcd(3).await;
+        let members = &mut cluster.members;
+        let before = state(members).await;
+        members.iter_mut().for_each(Member::kill);
+        start(&mut members[..2], &programs.server).await;
+        let (mut clients, token) = as_root(&members[0]).await;
+        let old = before.members.iter().find(|member| member.name == "m3").unwrap().id;
+        clients.cluster.member_remove(with_token(&token, MemberRemoveRequest { id: old })).await.unwrap();
+        let add = MemberAddRequest { peer_ur_ls: vec!["http://127.0.0.1:9".into()], is_learner: true };
+        let id = clients.cluster.member_add(with_token(&token, add)).await.unwrap().into_inner().member.unwrap().id;
+        let update = MemberUpdateRequest { id, peer_ur_ls: vec![members[2].peer_url()] };
+        clients.cluster.member_update(with_token(&token, update)).await.unwrap();
+        // The member that joins may ask either of the others.
+        state(members).await;
+        fs::remove_dir_all(members[2].data_dir.join("member")).unwrap();
+        members[2].add_flags(&["--initial-cluster-state=existing"]);
+        start(&mut members[2..], &programs.server).await;
+        wait_until("the learner is promoted", async || {
+            clients.cluster.member_promote(with_token(&token, MemberPromoteRequest { id })).await.is_ok()
+        })
+        .await;
+        let ours = Clients::to(&members[2].endpoint()).await;
+        wait_until("the learner knows that", async || {
+            ours.clone().kv.range(with_token(&token, auth::range("a", ""))).await.is_ok()
+        })
+        .await;
+        let after = state(members).await;
+        assert_eq!((&after.data, after.cluster_id, after.members.len()), (&before.data, before.cluster_id, 3));
+        assert!(after.members.iter().any(|member| member.id == id && !member.is_learner));
+        programs.go_back(members).await;
+        assert_eq!(state(members).await, after);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn force_a_new_cluster() {
+    each_run(async |programs| {
+        let mut cluster = programs.filled_etcd(3).await;
+        let members = &mut cluster.members;
+        let before = state(members).await;
+        members.iter_mut().for_each(Member::kill);
+        let survivor = &mut members[..1];
+        survivor[0].add_flags(&["--force-new-cluster"]);
+        start(survivor, &programs.server).await;
+        survivor[0].add_flags(&["--force-new-cluster=false"]);
+        let after = state(survivor).await;
+        assert_eq!((&after.data, after.cluster_id, after.members.len()), (&before.data, before.cluster_id, 1));
+        programs.go_back(survivor).await;
+        assert_eq!(state(survivor).await, after);
+    })
+    .await;
+}
+
+/// Restores a file for a member, into the directory `to`.
+fn restore(program: &Path, file: &Path, member: &Member, to: &Path, flags: &[&str]) {
+    let mut args = member.creation_flags(&["snapshot", "restore", text(file)]);
+    args.extend([format!("--data-dir={}", to.display())].into_iter().chain(flags.iter().map(|&flag| flag.to_owned())));
+    run(program, &args);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restore_in_place_and_by_copying() {
+    each_run(async |programs| {
+        let mut cluster = programs.filled_etcd(1).await;
+        let (snapshot, copy, other) = (cluster.dir().join("snapshot"), cluster.dir().join("copy"), cluster.dir().join("other"));
+        let members = &mut cluster.members;
+        let (data, folder) = (members[0].data_dir.clone(), members[0].data_dir.join("member"));
+        members[0].kill();
+        start(members, &programs.server).await;
+        let saved = state(members).await.data;
+        let user = format!("--user=root:{}", auth::PASSWORD);
+        quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &members[0].endpoint(), &user]);
+        members[0].terminate().await;
+        fs::copy(folder.join("snap/db"), &copy).unwrap();
+
+        let inside = format!("--wal-dir={}", data.join("wal").display());
+        let outside = wal_flag(&members[0]);
+        let steps: [(&str, &dyn Fn(&mut Member)); 6] = [
+            ("in place", &|member| restore(&programs.restorer, &snapshot, member, &data, &[])),
+            ("by etcd's own tool", &|member| restore(&programs.etcdutl, &snapshot, member, &data, &[])),
+            ("a copy of the database", &|member| restore(&programs.restorer, &copy, member, &data, &["--skip-hash-check"])),
+            ("by moving `member`", &|member| {
+                restore(&programs.restorer, &snapshot, member, &other, &[]);
+                fs::rename(other.join("member"), &folder).unwrap();
+            }),
+            ("with the log inside", &|member| {
+                restore(&programs.restorer, &snapshot, member, &data, &[&inside]);
+                member.add_flags(&[&inside]);
+            }),
+            ("with a log that only the start names", &|member| {
+                fs::remove_dir_all(&data).unwrap();
+                restore(&programs.restorer, &snapshot, member, &data, &[]);
+                member.add_flags(&[&outside]);
+            }),
+        ];
+        for (what, step) in steps {
+            println!("{what}");
+            fs::remove_dir_all(&folder).unwrap();
+            step(&mut members[0]);
+            start(members, &programs.server).await;
+            assert_eq!(facts(&members[0].endpoint()).await, saved, "{what}");
+            change(&members[0], 0).await;
+            members[0].kill();
+        }
+    })
+    .await;
+}
+
+async fn failure(member: &mut Member, server: &ServerCommand) -> String {
+    member.set_command(server);
+    member.start();
+    member.ready().await.expect_err("it must not serve")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_program_serves_beside_the_other_or_on_its_files() {
+    each_run(async |programs| {
+        if programs.is_control {
+            return;
+        }
+        let mut cluster = programs.filled_etcd(3).await;
+        let members = &mut cluster.members;
+        let before = state(members).await;
+        members[1].kill();
+        let database = fs::read(members[1].data_dir.join("member/snap/db")).unwrap();
+        assert!(failure(&mut members[1], &programs.server).await.contains("runs etcd"));
+        assert_eq!(fs::read_dir(members[1].data_dir.join("member")).unwrap().count(), 1, "only `snap` is there");
+        assert!(database == fs::read(members[1].data_dir.join("member/snap/db")).unwrap());
+
+        members.iter_mut().for_each(Member::kill);
+        start(members, &programs.server).await;
+        for member in &mut members[..2] {
+            member.kill();
+            failure(member, &programs.etcd).await;
+        }
+        start(&mut members[..2], &programs.server).await;
+        assert_eq!(state(members).await, before);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn founder_that_never_ran_as_etcd_joins_the_converted_cluster() {
+    each_run(async |programs| {
+        let mut cluster = Cluster::prepare(&programs.etcd, 3, &FLAGS);
+        start(&mut cluster.members[..2], &programs.etcd).await;
+        let mut clients = cluster.clients().await;
+        write_randomly(&mut clients, 1, 300).await;
+        auth::enable(&mut clients, &[]).await;
+        let members = &mut cluster.members;
+        let before = facts(&members[0].endpoint()).await;
+        members.iter_mut().for_each(Member::kill);
+        start(&mut members[..2], &programs.server).await;
+        start(&mut members[2..], &programs.server).await;
+        assert_eq!(facts(&members[2].endpoint()).await, before);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn v2_keys_are_refused_until_they_are_deleted() {
+    let etcd = ServerCommand::from_line(text(&programs::etcd_release(ETCD_RELEASES[0]).await.join("etcd")));
+    // The key is in the log, or in a Raft snapshot.
+    for snapshots in ["--snapshot-count=1000", "--snapshot-count=1"] {
+        let mut cluster = Cluster::start_with(&etcd, 1, &["--enable-v2", snapshots]).await;
+        let members = &mut cluster.members;
+        let endpoint = members[0].endpoint();
+        let v2 = async |method: &str| {
+            let request = ::http::Request::builder().method(method).uri("/v2/keys/app/old?value=1").header("host", "localhost");
+            assert!(http::send(&endpoint, request.body(String::new()).unwrap()).await.status().is_success());
+        };
+        v2("PUT").await;
+        write_randomly(&mut Clients::to(&endpoint).await, 1, 300).await;
+        members[0].terminate().await;
+        let refused = failure(&mut members[0], &ServerCommand::under_test()).await;
+        assert!(refused.contains("keys of the v2 API, such as /app/old"), "{refused}");
+        start(members, &etcd).await;
+        v2("DELETE").await;
+        members[0].terminate().await;
+        start(members, &ServerCommand::under_test()).await;
+    }
+}
