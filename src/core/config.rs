@@ -4,7 +4,12 @@
 //! build their own.
 
 pub use quorate_state::membership::{ParsedUrl, UrlAddress, UrlError, parse_url};
-use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+    path::PathBuf,
+    time::Duration,
+};
 
 use crate::{
     limits,
@@ -145,6 +150,8 @@ pub struct ServerConfig {
     pub http_keys: bool,
     pub advertise_client_urls: Vec<String>,
     pub initial_advertise_peer_urls: Vec<String>,
+    /// The address from which connections to other members come; `None` lets the system choose.
+    pub peer_source_address: Option<IpAddr>,
     /// While the other members are still to be discovered, this lists only this member.
     pub initial_cluster: Vec<InitialMember>,
     pub cluster_source: ClusterSource,
@@ -229,8 +236,8 @@ impl ServerConfig {
     /// Checks the settings that matter only when a new cluster starts.
     ///
     /// # Errors
-    /// If `initial_cluster` lacks this member, gives it other URLs than it advertises, or lists a
-    /// URL twice.
+    /// If `initial_cluster` lacks this member or lists a URL twice, or if it gives a founder other
+    /// URLs than it advertises.
     pub fn check_bootstrap(&self) -> Result<(), BootstrapError> {
         let own = self.initial_cluster.iter().find(|member| member.name == self.name);
         let own = own.ok_or_else(|| BootstrapError::NotListed { name: self.name.clone() })?;
@@ -238,7 +245,7 @@ impl ServerConfig {
         if let Some(url) = self.initial_cluster.iter().flat_map(|member| &member.peer_urls).find(|url| !seen.insert(*url)) {
             return Err(BootstrapError::SharedUrl { url: url.clone() });
         }
-        if own.peer_urls != self.initial_advertise_peer_urls {
+        if !self.join_existing && own.peer_urls != self.initial_advertise_peer_urls {
             let (listed, advertised) = (own.peer_urls.clone(), self.initial_advertise_peer_urls.clone());
             return Err(BootstrapError::OtherUrls { listed, advertised });
         }
@@ -285,7 +292,7 @@ impl LogLevel {
             "debug" | "trace" => Self::Debug,
             "info" | "notice" => Self::Info,
             "warn" | "warning" => Self::Warn,
-            "error" => Self::Error,
+            "error" | "dpanic" => Self::Error,
             "fatal" | "panic" | "critical" => Self::Fatal,
             _ => return None,
         })
@@ -316,6 +323,7 @@ impl Default for ServerConfig {
             http_keys: true,
             advertise_client_urls: vec!["http://localhost:2379".into()],
             initial_advertise_peer_urls: vec!["http://localhost:2380".into()],
+            peer_source_address: None,
             initial_cluster: vec![InitialMember { name: "default".into(), peer_urls: vec!["http://localhost:2380".into()] }],
             cluster_source: ClusterSource::Listed,
             initial_cluster_token: "etcd-cluster".into(),

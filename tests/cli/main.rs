@@ -42,6 +42,7 @@ mod etcd_quirks;
 mod expensive;
 mod faults;
 mod gateway;
+mod installers;
 mod joining;
 mod kubernetes;
 mod lifecycle;

@@ -231,7 +231,13 @@ fn explicit_defaults_warn_of_deprecated_and_missing_features() {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let exit = refused(&args);
     assert_eq!(exit.last_line(), format!("Error: {LAST_ERROR_TEXT}"));
-    assert_eq!(exit.messages("warn"), ["--max-snapshots is deprecated", "--v2-deprecation is deprecated"]);
+    assert_eq!(
+        exit.messages("warn"),
+        [
+            "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.",
+            "--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input."
+        ]
+    );
 }
 
 #[test]
@@ -246,7 +252,7 @@ fn command_line_error_prints_usage_and_exits_2() {
     for (args, text) in [
         (&["--listen-client-url=http://127.0.0.1:1"][..], "unknown flag --listen-client-url; did you mean --listen-client-urls?"),
         (&["--nmae", "a"], "unknown flag --nmae; did you mean --name?"),
-        (&["--experimental-corrupt-check-time=1h"], "unknown flag --experimental-corrupt-check-time"),
+        (&["--experimental-corrupt-check-time=7"], "invalid value \"7\" for --experimental-corrupt-check-time"),
         (&["--name"], "--name needs a value"),
         (&["--pre-vote=perhaps"], "invalid value \"perhaps\" for --pre-vote: expected true or false"),
         (&["--grpc-keepalive-interval=7"], "invalid value \"7\" for --grpc-keepalive-interval: expected a duration"),
@@ -267,7 +273,7 @@ fn configuration_error_logs_one_line_and_exits_1() {
     assert_eq!(exit.last_line(), format!("Error: {text}"));
     let log = exit.log();
     assert_eq!(log.len(), 1, "{}", exit.stderr);
-    assert_eq!((&log[0]["level"], &log[0]["error"]), (&"fatal".into(), &text.into()));
+    assert_eq!((&log[0]["level"], &log[0]["error"]), (&"error".into(), &text.into()));
     let stamp = log[0]["ts"].as_str().unwrap();
     assert!(stamp.len() >= 20 && stamp.as_bytes()[10] == b'T', "{stamp}");
     assert!(log[0]["caller"].as_str().unwrap().contains(".rs:"));
@@ -304,8 +310,10 @@ fn invalid_settings_name_their_flag() {
 
 #[test]
 fn unsupported_flags_are_refused_by_name() {
-    let exit = refused(&["--unsafe-no-fsync=true"]);
-    assert!(exit.last_line().contains("--unsafe-no-fsync is refused"), "{}", exit.last_line());
+    for flag in ["--proxy=on", "--discovery=https://discovery.example/1", "--experimental-enable-v2v3=/v2"] {
+        let (exit, name) = (refused(&[flag, "--enable-v2"]), flag.split('=').next().unwrap());
+        assert!(exit.last_line().starts_with(&format!("Error: {name} is refused")), "{}", exit.last_line());
+    }
 }
 
 #[test]
@@ -323,7 +331,7 @@ fn setting_in_flag_and_environment_is_refused() {
     let exit = serve(&["--name=a"], &[("ETCD_NAME", "b")]);
     assert_eq!(exit.code, Some(1));
     assert_eq!(exit.last_line(), "Error: --name and the environment variable ETCD_NAME are both set; remove one of them");
-    assert_eq!(exit.log()[0]["level"], "fatal");
+    assert_eq!(exit.log()[0]["level"], "error");
 }
 
 #[test]
@@ -339,7 +347,7 @@ fn invalid_variable_is_refused_and_empty_one_is_ignored() {
 fn configuration_file_overrides_flags_and_environment() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a, b.yaml");
-    fs::write(&file, "name: from-file\nproxy: 'off'\ninitial-cluster: x=http://127.0.0.1:1\n").unwrap();
+    fs::write(&file, "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n").unwrap();
     let path = file.to_str().unwrap();
     for (args, variables) in [
         (&["--config-file", path, "--election-timeout=1", "--name=flag"][..], &[("ETCD_NAME", "env")][..]),
@@ -347,7 +355,7 @@ fn configuration_file_overrides_flags_and_environment() {
     ] {
         let exit = serve(args, variables);
         assert_eq!(exit.last_line(), "Error: --initial-cluster does not list this member, --name=from-file");
-        assert_eq!(exit.messages("warn"), ["unknown key proxy of the configuration file is ignored"]);
+        assert_eq!(exit.messages("warn"), ["unknown key ca-file of the configuration file is ignored"]);
     }
 }
 
@@ -372,7 +380,7 @@ fn invalid_configuration_file_is_reported() {
 fn console_log_has_columns_and_respects_the_level() {
     let exit = refused(&["--log-format=console", "--log-level=fatal", "--max-wals=9", LAST_ERROR]);
     let columns: Vec<&str> = exit.stderr.lines().next().unwrap().split('\t').collect();
-    assert_eq!(columns[1], "fatal");
+    assert_eq!(columns[1], "error");
     assert_eq!(columns.len(), 5, "{columns:?}");
     assert_eq!(exit.stderr.lines().count(), 2, "{}", exit.stderr);
     let warned = refused(&["--max-wals=9", LAST_ERROR]);

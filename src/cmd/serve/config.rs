@@ -1,15 +1,15 @@
 //! Checks the settings together, and makes the configurations of the server and of the logger from
 //! them.
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use serde::Deserialize;
 
 use super::{
     discovery,
     error::ConfigError,
-    flag::{List, Support, TypedFlag},
-    flags, gates,
+    flag::{Flag, List, Support, TypedFlag},
+    flags, former_flags, gates,
     settings::{Origin, Settings},
     tls, users,
 };
@@ -19,7 +19,10 @@ use crate::cmd::support::{
     urls,
 };
 use quorate_core::{
-    config::{AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel, ServerConfig, TracingConfig},
+    config::{
+        AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel, ServerConfig, TracingConfig,
+        UrlAddress,
+    },
     security::tls::TlsSettings,
 };
 
@@ -64,7 +67,8 @@ pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> 
     } else {
         None
     };
-    let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).expect("the flag takes only names of levels");
+    // The flag takes only the names of levels, and the empty text.
+    let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).unwrap_or(LogLevel::Info);
     let format = if settings.get(flags::LOG_FORMAT) == "console" { LogFormat::Console } else { LogFormat::Json };
     Ok(LogConfig { level, format, outputs, rotation })
 }
@@ -75,12 +79,62 @@ pub(crate) fn server_config(settings: &Settings, warnings: &mut Vec<String>) -> 
     refuse_leftover(settings)?;
     refuse_unbuilt(settings, warnings)?;
     let mut server = config_without_tls(settings, warnings)?;
+    add_initial_cluster(settings, &mut server, warnings)?;
+    if gates::parse(&settings.get(flags::FEATURE_GATES))?.set_member_local_addr {
+        server.peer_source_address = source_address(&server.initial_advertise_peer_urls);
+    }
     (server.client_tls, server.peer_tls) = tls::settings(settings, &server, warnings)?;
     // A data directory that was used before has the current members. Then these flags are ignored.
     if server.cluster_source == ClusterSource::Listed && !server.has_data() {
         check_bootstrap(&server)?;
     }
+    refuse_v2_features(settings, &server)?;
     Ok(server)
+}
+
+/// Reads `--initial-cluster`. Without it, the initial cluster has only this member.
+fn add_initial_cluster(settings: &Settings, server: &mut ServerConfig, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
+    let text = settings.get(flags::INITIAL_CLUSTER);
+    // Tools pass the default explicitly, also for a member with another name.
+    if text == flags::INITIAL_CLUSTER.default || server.cluster_source != ClusterSource::Listed {
+        return Ok(());
+    }
+    match initial_cluster(&text) {
+        Ok(members) => server.initial_cluster = members,
+        Err(error) if server.has_data() => warnings.push(format!("{error}; it only matters at the first start")),
+        Err(error) => return Err(error),
+    }
+    // A member that joins need not advertise its URLs: the cluster knows them. RKE2 relies on that.
+    if let Some(own) = server.initial_cluster.iter().find(|member| member.name == server.name)
+        && server.join_existing
+        && server.initial_advertise_peer_urls == [flags::INITIAL_ADVERTISE_PEER_URLS.default]
+    {
+        server.initial_advertise_peer_urls.clone_from(&own.peer_urls);
+    }
+    Ok(())
+}
+
+/// Returns the first IP address in `urls` at which other hosts can reach this one. Source: etcd 3.7,
+/// `InferLocalAddr` in `server/embed/config.go`.
+fn source_address(urls: &[String]) -> Option<IpAddr> {
+    urls.iter().find_map(|url| match urls::parse(url).ok()?.address {
+        UrlAddress::Tcp { host, .. } => host.parse().ok().filter(|ip: &IpAddr| !ip.is_loopback() && !ip.is_unspecified()),
+        UrlAddress::Unix(_) => None,
+    })
+}
+
+/// Refuses the former flags for the v2 API where clients would otherwise find an empty store.
+fn refuse_v2_features(settings: &Settings, server: &ServerConfig) -> Result<(), ConfigError> {
+    let is_set = |flag: &Flag| settings.value(flag) != flag.default_value();
+    if is_set(&former_flags::DISCOVERY) && !server.has_data() {
+        let why = "there is no v2 discovery; use --discovery-endpoints or --initial-cluster";
+        return Err(ConfigError::Refused { flag: former_flags::DISCOVERY.name, why });
+    }
+    if is_set(&former_flags::V2_PREFIX) && settings.source(flags::ENABLE_V2).is_some() && server.http_keys {
+        let why = "/v2/ would not show the keys that etcd has stored with this prefix";
+        return Err(ConfigError::Refused { flag: former_flags::V2_PREFIX.name, why });
+    }
+    Ok(())
 }
 
 /// Converts the flags, except those for TLS.
@@ -89,12 +143,8 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
     let gates = gates::parse(&settings.get(flags::FEATURE_GATES))?;
     refuse_missing(settings)?;
     let name = settings.get(flags::NAME);
-    let initial_advertise_peer_urls = not_empty(settings, flags::INITIAL_ADVERTISE_PEER_URLS)?;
+    let initial_advertise_peer_urls = settings.get(flags::INITIAL_ADVERTISE_PEER_URLS);
     let cluster_source = discovery::cluster_source(settings)?;
-    let initial_cluster = match settings.source(flags::INITIAL_CLUSTER) {
-        Some(_) if cluster_source == ClusterSource::Listed => initial_cluster(&settings.get(flags::INITIAL_CLUSTER))?,
-        _ => vec![InitialMember { name: name.clone(), peer_urls: initial_advertise_peer_urls.clone() }],
-    };
     let defaults = ServerConfig::default();
     Ok(ServerConfig {
         client_tls: TlsSettings::default(),
@@ -105,13 +155,14 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
         http_keys: settings.get(flags::ENABLE_V2),
         data_dir: data_dir(settings, &name),
         wal_dir: settings.get(flags::WAL_DIR),
-        listen_client: listen(settings, flags::LISTEN_CLIENT_URLS, true)?,
-        listen_client_http: listen(settings, flags::LISTEN_CLIENT_HTTP_URLS, false)?,
-        listen_peer: listen(settings, flags::LISTEN_PEER_URLS, true)?,
-        listen_metrics: listen(settings, flags::LISTEN_METRICS_URLS, false)?,
-        advertise_client_urls: not_empty(settings, flags::ADVERTISE_CLIENT_URLS)?,
+        listen_client: listen(settings, flags::LISTEN_CLIENT_URLS)?,
+        listen_client_http: listen(settings, flags::LISTEN_CLIENT_HTTP_URLS)?,
+        listen_peer: listen(settings, flags::LISTEN_PEER_URLS)?,
+        listen_metrics: listen(settings, flags::LISTEN_METRICS_URLS)?,
+        advertise_client_urls: settings.get(flags::ADVERTISE_CLIENT_URLS),
+        initial_cluster: vec![InitialMember { name: name.clone(), peer_urls: initial_advertise_peer_urls.clone() }],
         initial_advertise_peer_urls,
-        initial_cluster,
+        peer_source_address: None,
         initial_cluster_token: cluster_token(settings, &cluster_source),
         cluster_source,
         join_existing: settings.get(flags::INITIAL_CLUSTER_STATE) == "existing",
@@ -120,7 +171,7 @@ fn config_without_tls(settings: &Settings, warnings: &mut Vec<String>) -> Result
         election_timeout,
         pre_vote: settings.get(flags::PRE_VOTE),
         initial_election_tick_advance: settings.get(flags::INITIAL_ELECTION_TICK_ADVANCE),
-        max_request_bytes: max_request_bytes(settings, warnings)?,
+        max_request_bytes: max_request_bytes(settings, warnings),
         max_txn_ops: settings.get(flags::MAX_TXN_OPS),
         max_unread_bytes: settings.get(flags::MAX_UNREAD_BYTES),
         max_concurrent_streams: settings.get(flags::MAX_CONCURRENT_STREAMS),
@@ -233,8 +284,7 @@ fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(),
     if settings.get(flags::ENABLE_LOG_ROTATION) && compresses(&settings.get(flags::LOG_ROTATION_CONFIG_JSON)) {
         warnings.push("--log-rotation-config-json: compress has no effect: compressing logs is not built yet".into());
     }
-    let deprecated = settings.given().filter(|(flag, _)| flag.is_deprecated);
-    warnings.extend(deprecated.map(|(flag, _)| format!("--{} is deprecated", flag.name)));
+    warnings.extend(settings.given().filter_map(|(flag, _)| Some(format!("--{} {}", flag.name, flag.deprecation?))));
     Ok(())
 }
 
@@ -263,15 +313,14 @@ fn timing(settings: &Settings) -> Result<(Duration, Duration), ConfigError> {
     Ok((Duration::from_millis(heartbeat), Duration::from_millis(election)))
 }
 
-fn max_request_bytes(settings: &Settings, warnings: &mut Vec<String>) -> Result<usize, ConfigError> {
+fn max_request_bytes(settings: &Settings, warnings: &mut Vec<String>) -> usize {
     let value = settings.get(flags::MAX_REQUEST_BYTES);
     if value > REQUEST_BYTES_CAP {
-        return Err(ConfigError::TooLarge { flag: flags::MAX_REQUEST_BYTES.name, value, max: REQUEST_BYTES_CAP });
-    }
-    if value > REQUEST_BYTES_WARN {
+        warnings.push(format!("--max-request-bytes={value} is lowered to the maximum, {REQUEST_BYTES_CAP}"));
+    } else if value > REQUEST_BYTES_WARN {
         warnings.push(format!("--max-request-bytes={value} is above the recommended {REQUEST_BYTES_WARN}"));
     }
-    Ok(usize::try_from(value).expect("between 0 and a gibibyte"))
+    usize::try_from(value.min(REQUEST_BYTES_CAP)).expect("between 0 and a gibibyte")
 }
 
 fn space_quota(settings: &Settings, warnings: &mut Vec<String>) -> i64 {
@@ -287,12 +336,8 @@ fn count(settings: &Settings, flag: &TypedFlag<i64>) -> Result<usize, ConfigErro
     usize::try_from(value).map_err(|_| ConfigError::Negative { flag: flag.name, value })
 }
 
-fn not_empty(settings: &Settings, flag: &TypedFlag<List>) -> Result<List, ConfigError> {
-    Some(settings.get(flag)).filter(|urls| !urls.is_empty()).ok_or(ConfigError::Empty(flag.name))
-}
-
-fn listen(settings: &Settings, flag: &TypedFlag<List>, needed: bool) -> Result<Vec<ListenUrl>, ConfigError> {
-    let urls = if needed { not_empty(settings, flag)? } else { settings.get(flag) };
+fn listen(settings: &Settings, flag: &TypedFlag<List>) -> Result<Vec<ListenUrl>, ConfigError> {
+    let urls = settings.get(flag);
     urls.iter().map(|url| urls::to_listen(url).map_err(|source| ConfigError::Url { flag: flag.name, source })).collect()
 }
 
@@ -332,15 +377,17 @@ fn check_bootstrap(server: &ServerConfig) -> Result<(), ConfigError> {
 
 fn auto_compaction(settings: &Settings) -> Result<Option<AutoCompaction>, ConfigError> {
     let text = settings.get(flags::AUTO_COMPACTION_RETENTION);
-    let number = text.parse::<i64>().ok().filter(|number| *number >= 0);
+    let number = if text.is_empty() { Some(0) } else { text.parse::<i64>().ok().filter(|number| *number >= 0) };
+    let nanos = parse_nanos(&text).ok().filter(|nanos| *nanos >= 0);
     let retention = if settings.get(flags::AUTO_COMPACTION_MODE) == "revision" {
         let refused = || ConfigError::Retention { value: text.clone(), expected: "a number of revisions" };
-        AutoCompaction::Revision(number.ok_or_else(refused)?)
+        // etcd takes the nanoseconds of a duration as revisions, and so never compacts.
+        AutoCompaction::Revision(number.or(nanos).ok_or_else(refused)?)
     } else {
         let refused = || ConfigError::Retention { value: text.clone(), expected: "a number of hours or a duration" };
         let nanos = match number {
             Some(hours) => hours.checked_mul(3600 * 1_000_000_000).ok_or_else(refused)?,
-            None => parse_nanos(&text).ok().filter(|nanos| *nanos >= 0).ok_or_else(refused)?,
+            None => nanos.ok_or_else(refused)?,
         };
         AutoCompaction::Periodic(from_nanos(nanos))
     };
@@ -419,7 +466,7 @@ mod tests {
         let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
         assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 120);
         assert_eq!(format!("{:?}", plan.server), format!("{:?}", ServerConfig::default()));
-        assert_eq!(plan.warnings, ["--max-snapshots is deprecated", "--v2-deprecation is deprecated"]);
+        assert!(plan.warnings.len() == 2 && plan.warnings.iter().all(|warning| warning.contains(" is deprecated ")));
     }
 
     #[test]
@@ -432,26 +479,18 @@ mod tests {
     }
 
     #[test]
-    fn flags_not_built_are_refused_by_name() {
-        for (args, text) in [
-            (
-                "--feature-gates=SetMemberLocalAddr=true",
-                "--feature-gates: SetMemberLocalAddr is set to true, but is not built yet",
-            ),
-            (
-                "--unsafe-no-fsync",
-                "--unsafe-no-fsync is refused: an acknowledged write is always on disk; use a faster disk instead",
-            ),
-        ] {
-            assert_eq!(refusal(&[args]), text);
-        }
-        assert!(plan_of(&["--auto-tls=false", "--cors=", "--auth-token=", "--unsafe-no-fsync=false"]).is_ok());
+    fn source_address_is_the_first_that_other_hosts_can_reach() {
+        let urls = "--initial-advertise-peer-urls=http://0.0.0.0:1,http://127.0.0.1:1,http://[fd00::1]:1,http://a:1";
+        let address = |gate| plan_of(&[urls, gate]).unwrap().server.peer_source_address;
+        assert_eq!(address("--feature-gates=SetMemberLocalAddr=true"), Some("fd00::1".parse().unwrap()));
+        assert_eq!(address("--feature-gates=SetMemberLocalAddr=false"), None);
     }
 
     #[test]
     fn flags_that_cannot_affect_data_are_never_refused() {
         for (flag, why) in [
             ("--enable-pprof", "profiling over HTTP is not built yet"),
+            ("--unsafe-no-fsync", "an acknowledged write is always on disk"),
             ("--memory-mlock", "locking memory is not built yet"),
             ("--snapshot-count=500", "the log makes writes durable, and the state is written later in large batches"),
             ("--compaction-batch-limit=5", "compaction always works in small steps beside the requests"),
@@ -531,7 +570,7 @@ mod tests {
         let revision = "--auto-compaction-mode=revision";
         assert_eq!(compaction(&[revision, "--auto-compaction-retention=1000"]), Some(AutoCompaction::Revision(1000)));
         assert_eq!(compaction(&[revision]), None);
-        assert!(plan_of(&[revision, "--auto-compaction-retention=1h"]).is_err());
+        assert_eq!(compaction(&[revision, "--auto-compaction-retention=5m"]), Some(AutoCompaction::Revision(300_000_000_000)));
         assert!(plan_of(&["--auto-compaction-retention=-1"]).is_err());
         assert!(plan_of(&["--auto-compaction-retention=9999999999999"]).is_err());
     }

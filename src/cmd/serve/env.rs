@@ -2,7 +2,7 @@
 //!
 //! - A variable without a value counts as not set.
 //! - A variable that matches no flag causes a warning only, because tools set many for their own
-//!   purposes.
+//!   purposes. So does `ETCD_VERSION`, which images and installers set to the number of a release.
 //! - The same flag on the command line and in the environment is refused, since it is not clear
 //!   which value is meant.
 
@@ -10,7 +10,7 @@ use std::ffi::OsString;
 
 use super::{
     error::ConfigError,
-    flags,
+    flags, former_flags,
     settings::{Origin, Settings},
 };
 
@@ -29,20 +29,20 @@ pub(crate) fn apply(
     variables.sort();
     let mut warnings = Vec::new();
     for (name, value) in variables {
-        let Some(flag) = flags::shown().find(|flag| flag.env_name() == name) else {
+        let Some(flag) = flags::settable().find(|flag| flag.env_name() == name && flag.name != flags::VERSION.name) else {
             warnings.push(format!("unknown environment variable {name} is ignored"));
             continue;
         };
         if settings.source(flag) == Some(Origin::CommandLine) {
             return Err(ConfigError::GivenTwice { flag: flag.name, variable: name });
         }
-        let text = value.to_string_lossy();
-        let value = flag.syntax.parse(&text).map_err(|expected| ConfigError::Environment {
-            variable: name,
-            value: text.clone().into_owned(),
-            expected,
-        })?;
-        settings.set(flag, value, Origin::Environment);
+        let value = value.to_string_lossy().into_owned();
+        match flag.syntax.parse(&value) {
+            Ok(value) => settings.set(flag, value, Origin::Environment),
+            // etcd 3.7 does not know the variable, so it starts with any value.
+            Err(expected) if former_flags::contains(flag) => warnings.push(format!("{name} is ignored: {expected}")),
+            Err(expected) => return Err(ConfigError::Environment { variable: name, value, expected }),
+        }
     }
     Ok(warnings)
 }
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn every_flag_has_a_variable() {
-        for flag in flags::shown() {
+        for flag in flags::settable().filter(|flag| flag.name != "version") {
             let mut settings = Settings::default();
             let value = if flag.default.is_empty() { "http://h:1" } else { flag.default };
             if flag.syntax.parse(value).is_err() {

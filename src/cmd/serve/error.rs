@@ -25,8 +25,6 @@ pub(crate) enum ConfigError {
     NotPositive(&'static str),
     #[error("--{0} must not be empty")]
     Empty(&'static str),
-    #[error("--{flag}={value} is too large; the maximum is {max}")]
-    TooLarge { flag: &'static str, value: u64, max: u64 },
     #[error("--{flag}={value} must not be negative")]
     Negative { flag: &'static str, value: i64 },
     #[error("--election-timeout={election} must be at least {factor} times --heartbeat-interval={heartbeat}")]
@@ -53,8 +51,6 @@ pub(crate) enum ConfigError {
     Gate { part: String },
     #[error("--feature-gates: there is no feature gate \"{name}\"")]
     UnknownGate { name: String },
-    #[error("--feature-gates: {name} is set to true, but is not built yet")]
-    GateNotBuilt { name: String },
     #[error("--feature-gates: LeaseCheckpointPersist needs LeaseCheckpoint")]
     CheckpointPersistAlone,
     #[error("--enable-log-rotation needs exactly one file in --log-outputs")]

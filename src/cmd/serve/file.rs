@@ -4,20 +4,23 @@
 //! Keys are the names of the flags, some of them below a heading such as
 //! `client-transport-security`. Durations are nanoseconds, as in etcd, or texts as on the command
 //! line. Unknown keys cause a warning and are ignored, so that old files keep working.
+//!
+//! Truth values and numbers are those of YAML 1.1, as in etcd: `yes`, `off`, `1_000`, `8e+9`.
 
 use std::path::Path;
-
-use serde_norway::Value as Yaml;
 
 use super::{
     error::ConfigError,
     flag::{Flag, Syntax, Value},
-    flags,
+    flags, former_flags,
     settings::{Origin, Settings},
+    yaml::{self, Node},
 };
+use crate::cmd::support::gotext::{parse_int, parse_uint};
 
 /// Largest configuration file, in bytes. Real ones have a few thousand.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
+const NOT_A_MAPPING: &str = "expected a mapping of keys to values";
 
 /// Reads the file into new settings. Returns warnings to log.
 ///
@@ -44,82 +47,80 @@ enum Problem {
 }
 
 fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
-    let root: Yaml = serde_norway::from_str(text).map_err(|error| Problem::Syntax(error.to_string()))?;
-    let mut settings = Settings::default();
-    if root.is_null() {
-        return Ok((settings, Vec::new()));
-    }
-    if !root.is_mapping() {
-        return Err(Problem::Syntax("expected a mapping of keys to values".to_owned()));
-    }
-    for flag in flags::shown() {
-        let Some(key) = flag.file_key else { continue };
-        if let Some(found) = look_up(&root, key).filter(|value| !value.is_null()) {
-            let value = convert(flag, found).map_err(|expected| Problem::Value { key: key.to_owned(), expected })?;
-            settings.set(flag, value, Origin::File);
-        }
-    }
-    let mut warnings = Vec::new();
-    warn_of_unknown(&root, &mut Vec::new(), &mut warnings);
+    let (mut settings, mut warnings) = (Settings::default(), Vec::new());
+    let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
+    read_section(&root, "", &mut settings, &mut warnings)?;
     Ok((settings, warnings))
 }
 
-/// Finds a value. Keys are case-insensitive, as in etcd.
-fn look_up<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
-    path.split('.').try_fold(root, |node, key| {
-        let found = node.as_mapping()?.iter().find(|(name, _)| name.as_str().is_some_and(|name| name.eq_ignore_ascii_case(key)));
-        found.map(|(_, value)| value)
-    })
+/// Reads the keys of a mapping. `prefix` has the headings above them, each followed by a dot.
+fn read_section(node: &Node, prefix: &str, settings: &mut Settings, warnings: &mut Vec<String>) -> Result<(), Problem> {
+    let mapping = match node {
+        Node::Null => return Ok(()),
+        Node::Mapping(mapping) => mapping,
+        _ if prefix.is_empty() => return Err(Problem::Syntax(NOT_A_MAPPING.to_owned())),
+        _ => return Err(Problem::Value { key: prefix.trim_end_matches('.').to_owned(), expected: NOT_A_MAPPING.to_owned() }),
+    };
+    // Keys are case-insensitive. Of two that differ only in case, the last in this order counts, as in etcd.
+    for (name, value) in mapping {
+        let key = format!("{prefix}{}", name.to_ascii_lowercase());
+        let heading = format!("{key}.");
+        let known = || flags::settable().filter(|_| !name.contains('.')).filter_map(|flag| Some((flag, flag.file_key?)));
+        if let Some((flag, _)) = known().find(|(_, known)| *known == key) {
+            match convert(flag, value) {
+                Ok(Some(value)) => settings.set(flag, value, Origin::File),
+                Ok(None) => {}
+                // etcd 3.7 does not know the key, so it starts with any value.
+                Err(expected) if former_flags::contains(flag) => warnings.push(format!("{key} is ignored: {expected}")),
+                Err(expected) => return Err(Problem::Value { key, expected }),
+            }
+        } else if known().any(|(_, known)| known.starts_with(&heading)) {
+            read_section(value, &heading, settings, warnings)?;
+        } else {
+            warnings.push(format!("unknown key {key} of the configuration file is ignored"));
+        }
+    }
+    Ok(())
 }
 
-fn convert(flag: &Flag, yaml: &Yaml) -> Result<Value, String> {
-    if let (Syntax::Duration, Some(nanos)) = (flag.syntax, yaml.as_i64()) {
-        return Ok(Value::Duration(nanos));
-    }
-    let text = match (flag.syntax, yaml) {
-        (Syntax::Urls | Syntax::List, Yaml::Sequence(items)) => {
+/// Converts a value. Returns `None` if it means the default.
+fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
+    let text = match (flag.syntax, node) {
+        (_, Node::Null) => return Ok(None),
+        (Syntax::Urls | Syntax::List, Node::List(items)) => {
             items.iter().map(scalar).collect::<Option<Vec<_>>>().map(|items| items.join(","))
         }
-        (Syntax::Text, Yaml::Mapping(pairs)) => {
-            let pairs = pairs.iter().map(|(key, value)| Some(format!("{}={}", scalar(key)?, scalar(value)?)));
+        (Syntax::Text, Node::Mapping(pairs)) => {
+            let pairs = pairs.iter().map(|(key, value)| Some(format!("{key}={}", scalar(value)?)));
             pairs.collect::<Option<Vec<_>>>().map(|pairs| pairs.join(","))
         }
-        _ => scalar(yaml),
+        _ => scalar(node).map(str::to_owned),
     };
     let text = text.ok_or_else(|| "expected a single value".to_owned())?;
-    flag.syntax.parse(&text).map_err(|expected| format!("{expected}, found \"{text}\""))
+    let in_flag_syntax = match (flag.syntax, text.to_ascii_lowercase().as_str(), number(&text)) {
+        (Syntax::Urls | Syntax::List | Syntax::Choice(_), "", _) => return Ok(None),
+        (_, "0", _) if flag.name == flags::SELF_SIGNED_CERT_VALIDITY.name => return Ok(None),
+        (Syntax::Bool, "y" | "yes" | "on", _) => "true".to_owned(),
+        (Syntax::Bool, "n" | "no" | "off", _) => "false".to_owned(),
+        (Syntax::Number { .. }, _, Some(number)) => number,
+        (Syntax::Duration, _, Some(nanos)) => nanos + "ns",
+        _ => text.clone(),
+    };
+    flag.syntax.parse(&in_flag_syntax).map(Some).map_err(|expected| format!("{expected}, found \"{text}\""))
 }
 
-fn scalar(yaml: &Yaml) -> Option<String> {
-    match yaml {
-        Yaml::Bool(value) => Some(value.to_string()),
-        Yaml::Number(value) => Some(value.to_string()),
-        Yaml::String(value) => Some(value.clone()),
-        Yaml::Null => Some(String::new()),
+/// Converts a number of YAML 1.1, such as `1_000`, `0755` or `8e+9`, to decimal digits.
+fn number(text: &str) -> Option<String> {
+    let text = text.replace('_', "");
+    let integer = parse_int(&text, 0).map(i128::from).or_else(|_| parse_uint(&text, 0).map(i128::from));
+    integer.map(|integer| integer.to_string()).or_else(|_| text.parse().map(|float: f64| float.to_string())).ok()
+}
+
+fn scalar(node: &Node) -> Option<&str> {
+    match node {
+        Node::Scalar(text) => Some(text),
+        Node::Null => Some(""),
         _ => None,
-    }
-}
-
-fn warn_of_unknown(node: &Yaml, path: &mut Vec<String>, warnings: &mut Vec<String>) {
-    let Some(mapping) = node.as_mapping() else { return };
-    for (key, value) in mapping {
-        let Some(key) = key.as_str() else {
-            warnings.push("a key of the configuration file that is not a string is ignored".to_owned());
-            continue;
-        };
-        path.push(key.to_ascii_lowercase());
-        let known = |exactly: bool| {
-            flags::shown().filter_map(|flag| flag.file_key).any(|key| {
-                let mut levels = key.split('.');
-                path.iter().all(|name| levels.next() == Some(name)) && (!exactly || levels.next().is_none())
-            })
-        };
-        if !known(false) {
-            warnings.push(format!("unknown key {} of the configuration file is ignored", path.join(".")));
-        } else if !known(true) {
-            warn_of_unknown(value, path, warnings);
-        }
-        path.pop();
     }
 }
 
@@ -180,10 +181,9 @@ feature-gates: {LeaseCheckpoint: true}
             }
             let text = format!("{} {value}\n", text.trim_end());
             let (settings, warnings) = parse(&text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
-            assert_eq!(
-                settings.given().map(|(flag, value)| (flag.name, value.clone())).collect::<Vec<_>>(),
-                [(flag.name, flag.default_value())]
-            );
+            assert!(settings.given().all(|(given, _)| given.name == flag.name), "{text}");
+            assert!(settings.source(flag).is_some() || flag.default.is_empty(), "{text}");
+            assert_eq!(settings.value(flag), flag.default_value());
             assert!(warnings.is_empty(), "{warnings:?}");
         }
     }
@@ -202,11 +202,11 @@ feature-gates: {LeaseCheckpoint: true}
 
     #[test]
     fn obsolete_keys_are_warned_about() {
-        let (_, warnings) = parse("proxy: 'off'\nclient-transport-security: {ca-file: x}\n").unwrap();
+        let (_, warnings) = parse("ca-file: x\nclient-transport-security: {ca-file: x}\n").unwrap();
         assert_eq!(
             warnings,
             [
-                "unknown key proxy of the configuration file is ignored",
+                "unknown key ca-file of the configuration file is ignored",
                 "unknown key client-transport-security.ca-file of the configuration file is ignored"
             ]
         );

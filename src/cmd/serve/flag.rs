@@ -58,9 +58,22 @@ pub(crate) struct Flag {
     /// The key in the configuration file, with dots between its levels.
     pub file_key: Option<&'static str>,
     pub support: Support,
-    pub is_deprecated: bool,
+    /// etcd's warning about a deprecated flag, after the name of the flag.
+    pub deprecation: Option<&'static str>,
+    /// Set only in [`super::former_flags`].
+    pub successor: Option<Successor>,
     /// An imperative sentence without a full stop.
     pub help: &'static str,
+}
+
+/// The setting that has replaced a flag.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Successor {
+    Flag(&'static Flag),
+    /// The feature gate of this name.
+    Gate(&'static str),
+    /// `--log-level=debug`.
+    DebugLevel,
 }
 
 /// Whether Quorate supports a flag.
@@ -86,7 +99,7 @@ pub(crate) enum Syntax {
     /// Go's notation, such as `1h0m0s`, `100ms` or `1µs`. In nanoseconds.
     Duration,
     Text,
-    /// One of these words.
+    /// One of these words, in any case.
     Choice(&'static [&'static str]),
     /// URLs separated by commas, sorted and without duplicates. May be empty.
     Urls,
@@ -170,8 +183,10 @@ impl Syntax {
                 .map(Value::Duration)
                 .map_err(|_| "expected a duration such as 100ms, 5s or 1h30m (a number needs its unit)".to_owned()),
             Syntax::Text | Syntax::Anything => Ok(Value::Text(text.to_owned())),
-            Syntax::Choice(words) if words.contains(&text) => Ok(Value::Text(text.to_owned())),
-            Syntax::Choice(words) => Err(format!("expected one of {}", quoted(words))),
+            Syntax::Choice(words) => match words.iter().find(|word| word.eq_ignore_ascii_case(text)) {
+                Some(word) => Ok(Value::Text((*word).to_owned())),
+                None => Err(format!("expected one of {}", quoted(words))),
+            },
             Syntax::Urls if text.is_empty() => Ok(Value::List(Vec::new())),
             Syntax::Urls => urls::parse_list(text).map(Value::List).map_err(|error| error.to_string()),
             Syntax::List if text.is_empty() => Ok(Value::List(Vec::new())),
@@ -197,7 +212,7 @@ impl Syntax {
 impl Flag {
     /// Defines a flag that works and has the same name in the configuration file.
     pub(crate) const fn new(name: &'static str, syntax: Syntax, default: &'static str, help: &'static str) -> Self {
-        Self { name, syntax, default, file_key: Some(name), support: Support::Built, is_deprecated: false, help }
+        Self { name, syntax, default, file_key: Some(name), support: Support::Built, deprecation: None, successor: None, help }
     }
 
     /// Accepts only these words.
@@ -241,8 +256,8 @@ impl Flag {
     }
 
     /// Warns that the flag is deprecated whenever it is given.
-    pub(crate) const fn deprecated(self) -> Self {
-        Self { is_deprecated: true, ..self }
+    pub(crate) const fn deprecated(self, warning: &'static str) -> Self {
+        Self { deprecation: Some(warning), ..self }
     }
 
     /// The name of its environment variable.
@@ -268,6 +283,6 @@ pub(crate) const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
 }
 
 fn quoted(words: &[&str]) -> String {
-    let words: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
+    let words: Vec<String> = words.iter().filter(|word| !word.is_empty()).map(|word| format!("\"{word}\"")).collect();
     words.join(", ")
 }

@@ -1,5 +1,6 @@
 //! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`, `enable-v2`,
 //! `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and ignores.
+//! [`former_flags`] has those of earlier releases.
 //!
 //! To add a flag, add one entry to the table:
 //!
@@ -16,11 +17,19 @@
 
 use std::time::Duration;
 
-use super::flag::{Flag, List, OptionalPath, Section, Syntax, flags};
+use super::{
+    flag::{Flag, List, OptionalPath, Section, Syntax, flags},
+    former_flags,
+};
 
 /// Returns all flags, first those in [`SECTIONS`].
 pub(crate) fn all() -> impl Iterator<Item = &'static Flag> {
-    shown().chain(IGNORED)
+    settable().chain(IGNORED)
+}
+
+/// Returns the flags that the environment and the configuration file can set.
+pub(crate) fn settable() -> impl Iterator<Item = &'static Flag> {
+    shown().chain(former_flags::ALL)
 }
 
 /// Returns the flags that the help text shows.
@@ -49,12 +58,13 @@ flags! {
         LISTEN_CLIENT_URLS: List = "http://localhost:2379", "Listen on these URLs for clients", urls();
         LISTEN_CLIENT_HTTP_URLS: List = "", "Listen on these URLs for HTTP clients; --listen-client-urls then serves only gRPC",
             urls();
-        MAX_SNAPSHOTS: u64 = "5", "Limit the snapshot files kept (deprecated)", no_effect(LOG_IS_TRUNCATED), deprecated();
+        MAX_SNAPSHOTS: u64 = "5", "Limit the snapshot files kept (deprecated)", no_effect(LOG_IS_TRUNCATED),
+            deprecated("is deprecated in 3.6 and will be decommissioned in 3.8.");
         MAX_WALS: u64 = "5", "Limit the log files kept", no_effect(LOG_IS_TRUNCATED);
         MEMORY_MLOCK: bool = "false", "Lock the server's memory", no_effect("locking memory is not built yet");
         QUOTA_BACKEND_BYTES: i64 = "0",
             "Refuse writes when the database is this many bytes long; 0 means 2 GiB, negative no limit";
-        BACKEND_BBOLT_FREELIST_TYPE: String = "map", "Choose bbolt's free list", one_of(&["array", "map"]),
+        BACKEND_BBOLT_FREELIST_TYPE: String = "map", "Choose bbolt's free list: array or map",
             no_effect("the state is not kept in bbolt");
         BACKEND_BATCH_INTERVAL: Duration = "0s", "Limit the age of an uncommitted batch", no_effect(STATE_IS_BATCHED);
         BACKEND_BATCH_LIMIT: i64 = "0", "Limit the size of an uncommitted batch", no_effect(STATE_IS_BATCHED);
@@ -76,7 +86,7 @@ flags! {
             no_effect(PEERS_HAVE_HEARTBEATS);
         RAFT_WRITE_TIMEOUT: Duration = "5s", "Set the write timeout of peer connections", not_in_file(),
             no_effect(PEERS_HAVE_HEARTBEATS);
-        FEATURE_GATES: String = "", "Turn features on or off, as a list of NAME=true or NAME=false";
+        FEATURE_GATES: String = "", "Turn features on or off, as a list of NAME=true or NAME=false; may be repeated";
         CONFIG_FILE: String = "", "Read the configuration from this file; other flags are then ignored", not_in_file();
         VERSION: bool = "false", "Print the version and exit", not_in_file();
     }
@@ -112,7 +122,7 @@ flags! {
         DISCOVERY_PASSWORD: String = "", "Log in to the discovery service with this password",
             file_key("discovery-config.auth.password");
         DISCOVERY_FALLBACK: String = "exit", "Choose what to do when discovery fails", one_of(&["exit", "proxy"]), not_in_file(),
-            refused("a server without a cluster has nothing to serve; only \"exit\" is possible");
+            no_effect("a server that finds no cluster always exits");
         DISCOVERY_SRV: String = "",
             "Find the members by the DNS SRV records of this domain; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask";
         DISCOVERY_SRV_NAME: String = "", "Add this suffix to the name of the SRV service";
@@ -120,10 +130,11 @@ flags! {
         PRE_VOTE: bool = "true", "Run a pre-vote before each election";
         AUTO_COMPACTION_RETENTION: String = "0", "Keep this much history: hours, a duration, or revisions; 0 means all";
         AUTO_COMPACTION_MODE: String = "periodic", "Measure the history kept in time or revisions",
-            one_of(&["periodic", "revision"]);
+            one_of(&["", "periodic", "revision"]);
         V2_DEPRECATION: String = "write-only", "Choose what to do with data of the v2 API (deprecated)",
-            one_of(&["write-only", "write-only-skip-check", "write-only-drop-data", "gone"]),
-            no_effect("the v2 API has no separate data here"), deprecated();
+            one_of(&["not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"]),
+            no_effect("the v2 API has no separate data here"),
+            deprecated("is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input.");
     }
 
     "Security" {
@@ -179,20 +190,20 @@ flags! {
 
     "Monitoring and logging" {
         ENABLE_PPROF: bool = "false", "Serve profiles under /debug/pprof/", no_effect("profiling over HTTP is not built yet");
-        METRICS: String = "basic", "Choose how much is measured; extensive adds gRPC latencies", one_of(&["basic", "extensive"]);
+        METRICS: String = "basic", "Choose how much is measured: basic, or extensive with gRPC latencies";
         LISTEN_METRICS_URLS: List = "", "Listen on these URLs too for /metrics, /health, /livez and /readyz", urls();
-        LOGGER: String = "zap", "Choose the logger; accepted for compatibility with etcd", one_of(&["zap"]);
+        LOGGER: String = "zap", "Choose the logger; accepted for compatibility with etcd", one_of(&["zap", "capnslog"]);
         LOG_OUTPUTS: List = "default", "Write logs to default (stderr), stderr, stdout or files, also to several";
         LOG_LEVEL: String = "info", "Leave out log lines below this level",
-            one_of(&["debug", "info", "warn", "error", "panic", "fatal"]);
+            one_of(&["", "debug", "info", "warn", "warning", "error", "dpanic", "panic", "fatal"]);
         LOG_FORMAT: String = "json",
             "Choose the form of log lines; without this flag, `quorate serve` writes plain text to a terminal",
-            one_of(&["json", "console"]);
+            one_of(&["", "json", "console"]);
         ENABLE_LOG_ROTATION: bool = "false", "Begin a new log file when one is full; needs one file in --log-outputs";
         LOG_ROTATION_CONFIG_JSON: String = r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#,
             "Set the megabytes, days and number of rotated log files; 0 means no limit";
         WARNING_UNARY_REQUEST_DURATION: Duration = "300ms", "Log requests that take longer";
-        WARNING_APPLY_DURATION: Duration = "100ms", "Log requests that take longer to apply";
+        WARNING_APPLY_DURATION: Duration = "100ms", "Log writes that take longer to apply, and reads that take longer";
         ENABLE_DISTRIBUTED_TRACING: bool = "false", "Send traces to a collector";
         DISTRIBUTED_TRACING_ADDRESS: String = "localhost:4317", "Send traces to this address";
         DISTRIBUTED_TRACING_SERVICE_NAME: String = "etcd", "Send traces under this service name";
@@ -221,7 +232,7 @@ flags! {
         SNAPSHOT_CATCHUP_ENTRIES: u64 = "5000", "Keep this many log entries for members that lag";
         FORCE_NEW_CLUSTER: bool = "false", "Remove all other members and continue alone; quorate recover is safer";
         UNSAFE_NO_FSYNC: bool = "false", "Answer before data is on disk",
-            refused("an acknowledged write is always on disk; use a faster disk instead");
+            no_effect("an acknowledged write is always on disk");
     }
 }
 
@@ -260,7 +271,7 @@ mod tests {
     fn flag_counts_match_etcd() {
         assert_eq!(shown().count(), 113 + 7);
         assert_eq!(IGNORED.len(), 15);
-        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 7);
+        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 7 + former_flags::ALL.len());
     }
 
     #[test]

@@ -1,30 +1,23 @@
 //! `--feature-gates`: etcd's switches for new and optional features.
 
+use std::collections::BTreeMap;
+
 use super::error::ConfigError;
 use crate::cmd::support::gotext::parse_bool;
 
-/// Whether Quorate supports a feature gate.
-enum Support {
-    /// Changes the server's configuration.
-    Works,
-    /// Both values have the same effect.
-    NoEffect,
-    /// Can only be off.
-    NotBuilt,
-}
-
-const GATES: [(&str, Support); 11] = [
-    ("AllAlpha", Support::NotBuilt),
-    ("AllBeta", Support::NoEffect),
-    ("CompactHashCheck", Support::Works),
-    ("FastLeaseKeepAlive", Support::NoEffect),
-    ("InitialCorruptCheck", Support::Works),
-    ("LeaseCheckpoint", Support::Works),
-    ("LeaseCheckpointPersist", Support::Works),
-    ("PriorityRequest", Support::NoEffect),
-    ("SetMemberLocalAddr", Support::NotBuilt),
-    ("StopGRPCServiceOnDefrag", Support::NoEffect),
-    ("TxnModeWriteWithSharedBuffer", Support::NoEffect),
+/// All gates of etcd 3.6 and 3.7. Those that [`Gates`] lacks have no effect here.
+const GATES: [&str; 11] = [
+    "AllAlpha",
+    "AllBeta",
+    "CompactHashCheck",
+    "FastLeaseKeepAlive",
+    "InitialCorruptCheck",
+    "LeaseCheckpoint",
+    "LeaseCheckpointPersist",
+    "PriorityRequest",
+    "SetMemberLocalAddr",
+    "StopGRPCServiceOnDefrag",
+    "TxnModeWriteWithSharedBuffer",
 ];
 
 /// The gates with an effect here.
@@ -37,35 +30,32 @@ pub(crate) struct Gates {
     pub initial_corrupt_check: bool,
     /// Whether the cheap corruption checks run. The default is on, unlike in etcd.
     pub compact_hash_check: bool,
+    /// Whether connections to other members come from the advertised address.
+    pub set_member_local_addr: bool,
 }
 
-/// Parses `Name=true,Other=false`.
+/// Parses `Name=true,Other=false`. The last mention of a gate counts.
 pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
-    let mut checkpoint = None;
-    let mut persist = None;
-    let mut initial_corrupt_check = false;
-    let mut compact_hash_check = true;
+    let mut given = BTreeMap::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let malformed = || ConfigError::Gate { part: part.to_owned() };
         let (name, value) = part.split_once('=').ok_or_else(malformed)?;
         let (name, on) = (name.trim(), parse_bool(value.trim()).map_err(|_| malformed())?);
-        let gate = GATES.iter().find(|(known, _)| *known == name);
-        let (_, support) = gate.ok_or_else(|| ConfigError::UnknownGate { name: name.to_owned() })?;
-        match support {
-            Support::NotBuilt if on => return Err(ConfigError::GateNotBuilt { name: name.to_owned() }),
-            Support::Works => match name {
-                "LeaseCheckpoint" => checkpoint = Some(on),
-                "LeaseCheckpointPersist" => persist = Some(on),
-                "CompactHashCheck" => compact_hash_check = on,
-                _ => initial_corrupt_check = on,
-            },
-            Support::NotBuilt | Support::NoEffect => {}
+        if !GATES.contains(&name) {
+            return Err(ConfigError::UnknownGate { name: name.to_owned() });
         }
+        given.insert(name, on);
     }
-    if persist == Some(true) && checkpoint == Some(false) {
+    let is_on = |name, default| given.get(name).copied().unwrap_or(default);
+    if is_on("LeaseCheckpointPersist", false) && !is_on("LeaseCheckpoint", true) {
         return Err(ConfigError::CheckpointPersistAlone);
     }
-    Ok(Gates { lease_checkpoint: checkpoint.unwrap_or(true), initial_corrupt_check, compact_hash_check })
+    Ok(Gates {
+        lease_checkpoint: is_on("LeaseCheckpoint", true),
+        initial_corrupt_check: is_on("InitialCorruptCheck", is_on("AllAlpha", false)),
+        compact_hash_check: is_on("CompactHashCheck", true),
+        set_member_local_addr: is_on("SetMemberLocalAddr", is_on("AllAlpha", false)),
+    })
 }
 
 #[cfg(test)]
@@ -87,9 +77,9 @@ mod tests {
     }
 
     #[test]
-    fn gates_not_built_can_only_be_off() {
-        assert!(parse("SetMemberLocalAddr=false,AllAlpha=false").is_ok());
-        assert_eq!(parse("SetMemberLocalAddr=true"), Err(ConfigError::GateNotBuilt { name: "SetMemberLocalAddr".to_owned() }));
+    fn all_alpha_turns_on_the_gates_that_are_not_named() {
+        let gates = parse("InitialCorruptCheck=false,AllAlpha=true").unwrap();
+        assert!(gates.set_member_local_addr && !gates.initial_corrupt_check);
     }
 
     #[test]
@@ -104,7 +94,7 @@ mod tests {
         quorate_testing::mangle::never_panics_on_text(
             &["LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false", "=,="],
             |text| {
-                let is_known = |part: &str| GATES.iter().any(|(name, _)| part.starts_with(name));
+                let is_known = |part: &str| GATES.iter().any(|name| part.starts_with(name));
                 assert!(
                     parse(text).is_err() || text.split(',').map(str::trim).all(|part| part.is_empty() || is_known(part)),
                     "{text}"

@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::{
     flag::{Flag, Support, Syntax},
-    flags,
+    flags, former_flags,
 };
 
 const INTRODUCTION: &str = "\
@@ -53,7 +53,7 @@ pub(crate) fn command() -> Command {
 
 /// Returns [`command`] with the hidden flags added, for reading the command line.
 pub(crate) fn parser() -> Command {
-    command().args(flags::IGNORED.iter().map(arg))
+    command().args(former_flags::ALL.iter().chain(flags::IGNORED).map(arg))
 }
 
 fn arg(flag: &Flag) -> Arg {

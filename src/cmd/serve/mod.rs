@@ -7,7 +7,7 @@
 //! ```
 //!
 //! - [`mod@flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
-//!   [`help`] prints them.
+//!   [`help`] prints them. [`former_flags`] has the flags of earlier releases of etcd.
 //! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`] and
 //!   [`gates`] for their groups of flags.
 //! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
@@ -22,6 +22,7 @@ mod error;
 mod file;
 mod flag;
 mod flags;
+mod former_flags;
 mod gates;
 mod help;
 mod restart;
@@ -30,6 +31,7 @@ mod signals;
 mod tls;
 mod users;
 mod version;
+mod yaml;
 
 use std::{
     ffi::OsString,
@@ -39,7 +41,7 @@ use std::{
     sync::Arc,
 };
 
-use super::support::logging::{LogConfig, LogFormat, LogOutput};
+use super::support::logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
 pub(super) use config::initial_cluster;
 pub(crate) use help::command;
 use settings::{Action, Settings};
@@ -68,9 +70,15 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
     match start(program, settings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
+            // Scripts delete the data directory after the level `fatal`. So it is only for a member
+            // that has no data, or that its cluster has removed.
+            if matches!(error.downcast_ref(), Some(startup::ServeError::Join(_) | startup::ServeError::Removed { .. })) {
+                tracing::error!(target: FATAL, %error, "the server cannot continue");
+            } else {
+                tracing::error!(target: EXIT, %error, "the server cannot continue");
+            }
             // The log may go to a file, and may be the cause of the failure. So the error is also
             // printed to stderr.
-            tracing::error!(target: super::support::logging::FATAL, %error, "the server cannot continue");
             print_error(&format!("Error: {error}\n"));
             ExitCode::FAILURE
         }
@@ -78,7 +86,7 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
 }
 
 fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
-    let read = add_other_sources(&mut settings);
+    let read = add_other_sources(&mut settings).map(|warnings| [warnings, former_flags::pass_on(&mut settings)].concat());
     // An error in the settings is logged too, with the default log configuration.
     let log = if read.is_ok() { config::log_config(&settings) } else { Ok(LogConfig::default()) };
     let mut in_effect = log.clone().unwrap_or_default();

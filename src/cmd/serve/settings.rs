@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, ffi::OsString};
 
 use super::{
-    flag::{Flag, FlagType, TypedFlag, Value},
+    flag::{Flag, FlagType, Syntax, TypedFlag, Value},
     flags, help,
 };
 use crate::cmd::support::{
@@ -58,7 +58,13 @@ impl Settings {
         };
         for (name, text) in line.flags {
             let flag = flags::all().find(|flag| flag.name == name).expect("the parser has the flags of the table");
-            let text = text.to_string_lossy();
+            let mut text = text.to_string_lossy();
+            if flag.name == flags::FEATURE_GATES.name && settings.source(flag).is_some() {
+                // Only this flag adds to its earlier values.
+                text = format!("{},{text}", settings.get(flags::FEATURE_GATES)).into();
+            } else if flag.syntax == Syntax::Urls && text.is_empty() {
+                text = flag.default.into();
+            }
             let value = flag.syntax.parse(&text);
             let value = value.map_err(|expected| mistake(format!("invalid value \"{text}\" for --{name}: {expected}")))?;
             settings.set(flag, value, Origin::CommandLine);
@@ -86,7 +92,8 @@ impl Settings {
         self.given.values().map(|(flag, value, _)| (*flag, value))
     }
 
-    fn value(&self, flag: &Flag) -> Value {
+    /// Returns the value of a flag of any type, or its default.
+    pub(crate) fn value(&self, flag: &Flag) -> Value {
         self.given.get(flag.name).map_or_else(|| flag.default_value(), |(_, value, _)| value.clone())
     }
 }
@@ -172,7 +179,7 @@ mod tests {
         let error = read(&["--listen-client-url=http://h:1"]).unwrap_err();
         assert_eq!(error.to_string(), "unknown flag --listen-client-url; did you mean --listen-client-urls?");
         assert_eq!(read(&["--qqq"]).unwrap_err().to_string(), "unknown flag --qqq");
-        assert!(read(&["--experimental-corrupt-check-time=1s"]).is_err());
+        assert!(read(&["--experimental-name=a"]).is_err());
     }
 
     #[test]

@@ -342,7 +342,7 @@ mod tests {
     use super::*;
 
     fn begin(metrics: &Metrics, path: &str) -> Option<Call> {
-        let reports = Arc::new(CallReports::new(Duration::MAX, None));
+        let reports = Arc::new(CallReports::new(Duration::MAX, Duration::MAX, None));
         Call::begin(metrics, &reports, &Request::post(path).body(()).unwrap())
     }
 
@@ -411,7 +411,7 @@ mod tests {
     #[test]
     fn call_that_is_dropped_at_its_deadline_has_timed_out() {
         let (metrics, path) = (Metrics::new(&methods(), false), "/etcdserverpb.KV/Put");
-        let reports = Arc::new(CallReports::new(Duration::MAX, None));
+        let reports = Arc::new(CallReports::new(Duration::MAX, Duration::MAX, None));
         for (timeout, code) in [("1n", Code::DeadlineExceeded), ("1H", Code::Cancelled)] {
             drop(Call::begin(&metrics, &reports, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
             assert_eq!(metrics.grpc.find(path).unwrap().handled(code as usize).get(), 1, "{timeout}");

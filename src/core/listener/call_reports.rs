@@ -15,7 +15,7 @@ use super::{
 use crate::{
     clock,
     server::{
-        Stages,
+        Stage, Stages,
         metrics::{CallKind, MethodMetrics},
     },
 };
@@ -28,6 +28,9 @@ pub(crate) struct CallReports {
     /// A unary call that takes longer is logged (`--warning-unary-request-duration`).
     slow_after: Duration,
     lines: LogLimit,
+    /// A read that takes longer is logged as a slow apply, as in etcd (`--warning-apply-duration`).
+    slow_read_after: Duration,
+    read_lines: LogLimit,
     traces: Option<Arc<Traces>>,
 }
 
@@ -41,8 +44,8 @@ pub(crate) struct CallReport {
 }
 
 impl CallReports {
-    pub(crate) fn new(slow_after: Duration, traces: Option<Arc<Traces>>) -> Self {
-        Self { slow_after, lines: LogLimit::default(), traces }
+    pub(crate) fn new(slow_after: Duration, slow_read_after: Duration, traces: Option<Arc<Traces>>) -> Self {
+        Self { slow_after, lines: LogLimit::default(), slow_read_after, read_lines: LogLimit::default(), traces }
     }
 
     /// Begins the report of a call from the address `client`.
@@ -67,7 +70,24 @@ impl CallReport {
         if is_unary && end - self.start > self.reports.slow_after && !WAITING_METHODS.contains(&method.name.as_str()) {
             self.log_slow(&method.name, code, end);
         }
+        if end - self.start > self.reports.slow_read_after {
+            self.log_slow_read(&method.name, end);
+        }
         end - self.start
+    }
+
+    /// Logs a slow call if it is a range or a transaction that only reads.
+    fn log_slow_read(&self, method: &str, end: Instant) {
+        let prefix = match method {
+            "etcdserverpb.KV/Range" => "read-only range ",
+            "etcdserverpb.KV/Txn" if self.stages.durations(end).iter().any(|(stage, _)| *stage == Stage::Read) => {
+                "read-only txn "
+            }
+            _ => return,
+        };
+        let Some(left_out) = self.reports.read_lines.admit() else { return };
+        let (took, expected, client) = (end - self.start, self.reports.slow_read_after, &*self.client);
+        tracing::warn!(?took, "expected-duration" = ?expected, prefix, "remote-addr" = client, left_out, "apply request took too long");
     }
 
     /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.

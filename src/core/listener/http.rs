@@ -23,7 +23,7 @@ use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 use hyper::body::Incoming;
 
 use super::body::BoxError;
-use crate::{limits, server::metrics::Metrics};
+use crate::{peer::version_page, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
 pub(crate) trait HealthFacts: Send + Sync + 'static {
@@ -148,13 +148,7 @@ impl HttpService {
     }
 
     fn version(&self) -> String {
-        let cluster = self.facts.cluster_version();
-        let storage = if cluster.is_some() { limits::CLUSTER_VERSION } else { "unknown" };
-        format!(
-            r#"{{"etcdserver":"{}","etcdcluster":"{}","storage":"{storage}"}}"#,
-            limits::SERVER_VERSION,
-            cluster.as_deref().unwrap_or("not_decided"),
-        )
+        version_page(self.facts.cluster_version().as_deref())
     }
 
     async fn health(&self, query: &str) -> Response<Body> {

@@ -69,7 +69,7 @@ impl ConnectionLimits {
             ping_interval: pings.then_some(config.grpc_keepalive_interval),
             ping_timeout: config.grpc_keepalive_timeout,
             rejections: Arc::default(),
-            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, None)),
+            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, None)),
             handshakes: Handshakes::new(HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION), HANDSHAKE_TIMEOUT),
             hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
             unfinished: Arc::new(UnfinishedRequests::new(budget.bytes_max())),
@@ -80,7 +80,10 @@ impl ConnectionLimits {
 
     /// Sends sampled calls to `traces`.
     pub(crate) fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
-        Self { reports: Arc::new(CallReports::new(config.warning_unary_request_duration, traces)), ..self }
+        Self {
+            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, traces)),
+            ..self
+        }
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the

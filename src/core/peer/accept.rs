@@ -1,6 +1,7 @@
 //! Accepts connections on the peer listeners and merges them into one stream.
 //!
 //! A connection is *half-open* until its TLS handshake is done and the HTTP/2 preface has arrived.
+//! A request over HTTP/1.1 counts as a preface.
 //! Half-open connections have a timeout. Their number is limited, and so is the number of
 //! established ones. Without these limits, other programs could use up the file descriptors that
 //! the Raft log needs.
@@ -226,7 +227,7 @@ impl Opener {
         remote: Option<SocketAddr>,
     ) -> Option<Opened> {
         let opened = async {
-            let opened = self.handshakes.open(&mut half_open, socket, plain, || tls.http_2()).await;
+            let opened = self.handshakes.open(&mut half_open, socket, plain, || tls.both()).await;
             let stream = opened.map_err(|error| (!matches!(error, HandshakeError::Gone)).then(|| error.to_string()))?;
             if let (false, Some(certificate), Some(remote)) = (tls.settings().skip_client_san, stream.peer_certificate(), remote)
             {

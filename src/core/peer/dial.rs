@@ -3,6 +3,7 @@
 use std::{
     error::Error,
     io,
+    net::IpAddr,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -46,6 +47,8 @@ pub(crate) struct Dialer {
     pub attempt_timeout: Duration,
     /// For URLs that need TLS.
     pub tls: Option<Arc<ClientTls>>,
+    /// The local address of connections; `None` lets the system choose.
+    pub source_address: Option<IpAddr>,
     pub directories: Arc<Directories>,
     pub moved_members: Arc<MovedMembers>,
 }
@@ -156,7 +159,8 @@ pub(crate) async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_t
 
 async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let ids = dialer.ids;
-    let connector = Connector::new(url, dialer.tls.as_ref())?.with_tcp_timeout(dialer.attempt_timeout / 4);
+    let connector = Connector::new(url, dialer.tls.as_ref())?.with_source(dialer.source_address);
+    let connector = connector.with_tcp_timeout(dialer.attempt_timeout / 4);
     let channel = Endpoint::from(connector.uri())
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
@@ -168,7 +172,7 @@ async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Durat
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;
     let mut client =
-        PeerClient::with_interceptor(channel, Introduction::new(ids, to)).max_decoding_message_size(RECEIVE_BYTES_MAX);
+        PeerClient::with_interceptor(channel, Introduction::new(ids, to).at(url)).max_decoding_message_size(RECEIVE_BYTES_MAX);
 
     let introduction = wire::Introduction { version: PEER_VERSION.to_owned(), directories: dialer.directories.announced() };
     let identity = client.identify(introduction).await.map_err(|status| DialError::from_status(url, &status))?.into_inner();

@@ -1,6 +1,6 @@
 //! Asks a peer URL about its cluster. A new member does this before it has its own ids.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{net::IpAddr, pin::pin, sync::Arc, time::Duration};
 
 use http::{Request, StatusCode, header::HOST};
 use hyper_util::rt::TokioIo;
@@ -32,8 +32,9 @@ pub(crate) async fn ask_cluster(
     member: u64,
     limit: Duration,
     tls: Option<&Arc<ClientTls>>,
+    source: Option<IpAddr>,
 ) -> Result<wire::ClusterAnswer, AskError> {
-    let connector = Connector::new(url, tls).map_err(|error| AskError::Failed(error.to_string()))?;
+    let connector = Connector::new(url, tls).map_err(|error| AskError::Failed(error.to_string()))?.with_source(source);
     connector.look_up().await.map_err(|error| AskError::Failed(error.to_string()))?;
     let answer = tokio::time::timeout(limit, ask(connector, member)).await;
     answer.map_err(|_| AskError::TimedOut(limit))?.map_err(AskError::Failed)
@@ -48,9 +49,9 @@ async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, S
 }
 
 /// Returns whether an etcd answers at `url` within `limit`. Only etcd serves `/raft/probing`.
-pub(crate) async fn runs_etcd(url: &str, limit: Duration, tls: Option<&Arc<ClientTls>>) -> bool {
+pub(crate) async fn runs_etcd(url: &str, limit: Duration, tls: Option<&Arc<ClientTls>>, source: Option<IpAddr>) -> bool {
     let probe = async {
-        let connector = Connector::new(url, tls).ok()?.with_http_1();
+        let connector = Connector::new(url, tls).ok()?.with_source(source).with_http_1();
         let stream = TokioIo::new(connector.connect().await.ok()?);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.ok()?;
         let request =

@@ -13,9 +13,14 @@ use tonic::{
 const CLUSTER_ID: &str = "quorate-cluster-id";
 const FROM: &str = "quorate-from";
 const TO: &str = "quorate-to";
+/// The URL at which the caller expects the called member. It is only used for the log.
+const URL: &str = "quorate-url";
 /// Set by callers that accept messages in the response to their streams. Earlier versions do not
 /// set it.
 const ACCEPTS_RETURN_PATH: &str = "quorate-takes-answers";
+
+/// How the refusal of a call from another cluster begins.
+pub(crate) const OTHER_CLUSTER: &str = "cluster id mismatch";
 
 /// The ids of this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,11 +35,17 @@ pub(crate) struct Introduction {
     cluster_id: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
     to: MetadataValue<Ascii>,
+    url: Option<MetadataValue<Ascii>>,
 }
 
 impl Introduction {
     pub(crate) fn new(ids: Ids, to: u64) -> Self {
-        Self { cluster_id: ids.cluster_id.into(), from: ids.member_id.into(), to: to.into() }
+        Self { cluster_id: ids.cluster_id.into(), from: ids.member_id.into(), to: to.into(), url: None }
+    }
+
+    /// Adds the URL that was dialled, if it is ASCII.
+    pub(crate) fn at(self, url: &str) -> Self {
+        Self { url: url.parse().ok(), ..self }
     }
 }
 
@@ -44,6 +55,9 @@ impl Interceptor for Introduction {
         metadata.insert(CLUSTER_ID, self.cluster_id.clone());
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
+        if let Some(url) = &self.url {
+            metadata.insert(URL, url.clone());
+        }
         metadata.insert(ACCEPTS_RETURN_PATH, MetadataValue::from_static("1"));
         Ok(request)
     }
@@ -60,11 +74,16 @@ pub(crate) fn accepts_return_path(metadata: &MetadataMap) -> bool {
     metadata.contains_key(ACCEPTS_RETURN_PATH)
 }
 
-/// A call for another member or cluster. `from` and `cluster_id` are 0 if the call did not contain
-/// them.
+/// Returns the URL that the caller has dialled.
+pub(crate) fn dialled_url(metadata: &MetadataMap) -> Option<&str> {
+    metadata.get(URL)?.to_str().ok()
+}
+
+/// A call for another member or cluster. An id is 0 if the call did not contain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Mismatch {
     pub from: u64,
+    pub to: u64,
     pub cluster_id: u64,
     pub reason: String,
 }
@@ -73,12 +92,13 @@ pub(crate) struct Mismatch {
 pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let read = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u64>().ok();
     let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));
-    let refuse = |reason| Err(Mismatch { from: from.unwrap_or_default(), cluster_id: cluster_id.unwrap_or_default(), reason });
+    let refuse =
+        |reason| Err(Mismatch { from: from.unwrap_or(0), to: to.unwrap_or(0), cluster_id: cluster_id.unwrap_or(0), reason });
     let (Some(their_cluster), Some(caller), Some(called)) = (cluster_id, from, to) else {
         return refuse(format!("the call lacks the id of its cluster, sender or receiver ({CLUSTER_ID}, {FROM}, {TO})"));
     };
     if their_cluster != ids.cluster_id {
-        return refuse(format!("cluster id mismatch: the call is for {their_cluster:x}, this is {:x}", ids.cluster_id));
+        return refuse(format!("{OTHER_CLUSTER}: the call is for {their_cluster:x}, this is {:x}", ids.cluster_id));
     }
     if called != ids.member_id {
         return refuse(format!("member id mismatch: the call is for {called:x}, this is {:x}", ids.member_id));

@@ -27,6 +27,7 @@ use super::{
     connectivity::{Connectivity, Side},
     dial::{Client, DialError, Dialer, Dialled, Removal, causes, dial},
     inbound::{Inbound, LinkEvent},
+    introduction::OTHER_CLUSTER,
     limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
         REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_REFUSED,
@@ -39,6 +40,8 @@ use crate::clock;
 
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
+/// etcd's log line for a connected peer. Scripts wait for it.
+const CONNECTED: &str = "established TCP streaming connection with remote peer";
 
 /// Another member and the state of the links to it.
 pub(crate) struct Peer {
@@ -137,7 +140,7 @@ impl Peer {
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
     pub(crate) fn attach_return_path(&self, stream: Route) -> Outgoing {
         if self.connectivity.link_up(stream, Side::Peer) {
-            info!(peer = %format_args!("{:x}", self.id), "connected to a peer over inbound connections");
+            info!(peer = %format_args!("{:x}", self.id), direction = "inbound", "{CONNECTED}");
         }
         self.queue(stream).attach_return()
     }
@@ -185,7 +188,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     }
                     _ => {}
                 }
-                on_failed(&peer, stream, &error);
+                on_failed(&peer, stream, &error, &*inbound);
             }
         }
         if peer.queue(stream).detach() {
@@ -262,7 +265,7 @@ fn on_connected(peer: &Peer, stream: Route, client: Client) {
         peer.client.store(Some(Arc::new(client)));
     }
     if peer.connectivity.link_up(stream, Side::Own) {
-        info!(peer = %format_args!("{:x}", peer.id), "connected to a peer");
+        info!(peer = %format_args!("{:x}", peer.id), direction = "outbound", "{CONNECTED}");
     }
 }
 
@@ -278,7 +281,16 @@ fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
     }
 }
 
-fn on_failed(peer: &Peer, stream: Route, error: &DialError) {
+fn on_failed(peer: &Peer, stream: Route, error: &DialError, inbound: &dyn Inbound) {
+    // Scripts delete the data directory after this line of etcd, which tries only the listed URLs.
+    if let DialError::Refused { url, reason } = error
+        && reason.starts_with(OTHER_CLUSTER)
+        && inbound.cluster(0).members.iter().any(|member| member.id == peer.id && member.peer_urls.contains(url))
+        && peer.warnings.is_due("cluster")
+    {
+        let text = "request sent was ignored by remote peer due to cluster ID mismatch";
+        warn!(peer = %format_args!("{:x}", peer.id), error = "cluster ID mismatch", "{text}");
+    }
     if error.is_permanent() && peer.warnings.is_due("refused") {
         warn!(peer = %format_args!("{:x}", peer.id), %error, "a peer refused the connection or has an unexpected identity");
     } else if matches!(error, DialError::Tls { .. }) && peer.warnings.is_due("tls") {

@@ -26,6 +26,7 @@
 //! - Before the first message, both sides compare the ids of their data directories:
 //!   [`Directories`].
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
+//! - `pages` serves etcd's `/version` and `/members`, also over HTTP/1.1.
 //! - Peer URLs with `https` or `unixs` use TLS. `security/tls` decides which certificates are
 //!   accepted.
 
@@ -46,6 +47,7 @@ mod link;
 pub mod message_type;
 mod moved_members;
 mod outbox;
+mod pages;
 mod queue;
 mod repair;
 mod repeated_warnings;
@@ -64,6 +66,7 @@ pub(crate) use information::{AskError, ask_cluster, runs_etcd};
 pub(crate) use introduction::{Ids, cluster_of_caller};
 pub(crate) use limits::{AcceptLimits, RETRY_PAUSE_REFUSED};
 pub(crate) use outbox::Outbox;
+pub(crate) use pages::version_page;
 pub(crate) use repair::RepairClient;
 pub(crate) use service::serve;
 pub use snapshot::{receiver::SnapshotReceiver, sender::SnapshotSender};

@@ -6,6 +6,7 @@
 
 use std::{
     collections::BTreeMap,
+    net::IpAddr,
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
@@ -95,6 +96,7 @@ impl Outbox {
             ids,
             attempt_timeout: ATTEMPT_TIMEOUT_MIN,
             tls: None,
+            source_address: None,
             directories: Arc::new(Directories::unknown()),
             moved_members: Arc::default(),
         };
@@ -103,6 +105,11 @@ impl Outbox {
 
     pub(crate) fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
         self.dialer.tls = tls;
+        self
+    }
+
+    pub(crate) fn with_source_address(mut self, address: Option<IpAddr>) -> Self {
+        self.dialer.source_address = address;
         self
     }
 

@@ -1,6 +1,6 @@
 //! Calls of a damaged member: it reports the damage, and fetches a snapshot without taking part in Raft.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use quorate_proto::peer::{self as wire, peer_client::PeerClient, snapshot_chunk::Part};
 use tokio::{
@@ -38,9 +38,10 @@ impl RepairClient {
         ids: Ids,
         (member, url): (u64, &str),
         tls: Option<&Arc<ClientTls>>,
+        source: Option<IpAddr>,
         directories: Vec<wire::Directory>,
     ) -> Result<Self, String> {
-        let connector = Connector::new(url, tls).map_err(|error| error.to_string())?;
+        let connector = Connector::new(url, tls).map_err(|error| error.to_string())?.with_source(source);
         let channel = Endpoint::from(connector.uri()).connect_timeout(ATTEMPT_TIMEOUT_MIN).connect_with_connector_lazy(connector);
         let client =
             PeerClient::with_interceptor(channel, Introduction::new(ids, member)).max_decoding_message_size(RECEIVE_BYTES_MAX);

@@ -33,7 +33,7 @@ use super::{
     dial::Removal,
     directories::CompareError,
     inbound::{Inbound, LinkEvent},
-    introduction::{Ids, accepts_return_path, check},
+    introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
     keep_alive::PING_TIMEOUT,
     limits::{
         AcceptLimits, CONCURRENT_CALLS_MAX, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL_SERVER,
@@ -42,6 +42,7 @@ use super::{
     link::Peer as LinkedPeer,
     message_type::{self, Route},
     outbox::Outbox,
+    pages::WithPages,
     queue::Outgoing,
     repair::send_rows,
     repeated_warnings::WarningLimiter,
@@ -71,10 +72,12 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (stop, stopping) = watch::channel(false);
     let slot = Arc::new(ReceiveSlot::new(SNAPSHOT_RESUME_TIMEOUT));
+    let pages_of = Arc::clone(&inbound);
     let service =
         PeerService { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
-    let service = PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX);
+    let service = WithPages { grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX), inbound: pages_of };
     let serving = Server::builder()
+        .accept_http1(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES_MAX)
@@ -114,7 +117,9 @@ impl PeerService {
     fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let from = check(metadata, self.ids).map_err(|mismatch| {
             if self.warnings.is_due((mismatch.from, mismatch.cluster_id)) {
-                warn!(peer = %format_args!("{:x}", mismatch.from), reason = mismatch.reason, "refused a call from a peer");
+                let is_replaced = dialled_url(metadata).is_some_and(|url| self.is_url_of_other_member(&mismatch, url));
+                let text = if is_replaced { "ignored streaming request; ID mismatch" } else { "refused a call from a peer" };
+                warn!(peer = %format_args!("{:x}", mismatch.from), reason = mismatch.reason, "{text}");
             }
             Status::failed_precondition(mismatch.reason)
         })?;
@@ -125,6 +130,19 @@ impl PeerService {
             return Err(removed_status(&*self.inbound));
         }
         Ok(from)
+    }
+
+    /// Returns whether another member of this cluster expects a third one at `url`, where this member
+    /// listens. Scripts delete the data directory after etcd's log line for that.
+    ///
+    /// Unlike etcd, members also try URLs that are not in the member list. Those do not count.
+    /// Source: etcd 3.7, `streamHandler` in `server/etcdserver/api/rafthttp/http.go`.
+    fn is_url_of_other_member(&self, call: &Mismatch, url: &str) -> bool {
+        let members = self.inbound.cluster(0).members;
+        let find = |id| members.iter().find(|member| member.id == id);
+        let is_from_peer = call.cluster_id == self.ids.cluster_id && call.from != self.ids.member_id && find(call.from).is_some();
+        let is_listed = |member: &wire::ClusterMember| member.peer_urls.iter().any(|listed| listed == url);
+        is_from_peer && call.to != 0 && !self.inbound.is_removed(call.to) && find(call.to).is_none_or(is_listed)
     }
 
     fn accept_stream(

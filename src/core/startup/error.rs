@@ -43,6 +43,11 @@ pub enum ServeError {
     /// The files of etcd cannot be converted.
     #[error(transparent)]
     Conversion(#[from] BackupError),
+    #[error(
+        "the member at {url} runs etcd, and quorate cannot be a member beside it; stop all members, and then start quorate on each \
+         of them. Nothing was changed, so etcd can be started here again"
+    )]
+    PeerRunsEtcd { url: String },
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -70,7 +75,7 @@ pub enum ServeError {
     Fault(String),
 }
 
-/// Why a member with a new data directory, or one of etcd, does not start. Nothing has been written.
+/// Why a member with a new data directory does not start. Nothing has been written.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum JoinError {
     #[error(transparent)]
@@ -127,11 +132,6 @@ pub enum JoinError {
         "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
     )]
     AddedToExisting { name: String, asked: String, cluster_id: u64 },
-    #[error(
-        "the member at {url} runs etcd, and quorate cannot be a member beside it; stop all members, and then start quorate on each \
-         of them. Nothing was changed, so etcd can be started here again"
-    )]
-    PeerRunsEtcd { url: String },
     #[error(
         "member {id:x} has already been bootstrapped: other members of cluster {cluster_id:x} call it, but --data-dir={data_dir} is \
          empty. Put the data directory back, or replace the member (`quorate member replace`). To begin an empty cluster, stop the \

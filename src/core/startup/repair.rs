@@ -72,8 +72,8 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let (mut answered, mut failure) = (now(), "no other member is known".to_owned());
     while now() - answered < FAILING_MAX {
         for peer in peers.iter().flat_map(|(id, urls)| urls.iter().map(|url| (*id, url.as_str()))) {
-            let attempt =
-                async { repair.attempt(RepairClient::new(ids, peer, tls.peer_calls.as_ref(), directories.clone())?).await };
+            let client = RepairClient::new(ids, peer, tls.peer_calls.as_ref(), config.peer_source_address, directories.clone());
+            let attempt = async { repair.attempt(client?).await };
             match attempt.await {
                 Ok(true) => return Ok(notes::mark_repaired(&config.data_dir)?),
                 Ok(false) => answered = now(),

@@ -182,6 +182,7 @@ impl RunningMember {
         let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
         let own_urls = config.initial_advertise_peer_urls.clone();
         let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls)
+            .with_source_address(config.peer_source_address)
             .with_election_timeout(config.election_timeout);
         let directories = open_directories(&dir, identity.member_id)?;
         let outbox = Arc::new(outbox.with_tls(member_tls.peer_calls.clone()).with_directories(directories));

@@ -124,9 +124,9 @@ impl Member {
         format!("http://127.0.0.1:{}", self.peer_port)
     }
 
-    /// Sets the program for the next start.
-    pub fn set_command(&mut self, command: &ServerCommand) {
-        self.command = command.clone();
+    /// Replaces the server program for the next start.
+    pub fn set_command(&mut self, command: ServerCommand) {
+        self.command = command;
     }
 
     /// Wraps the server's command for the next start; see [`ServerCommand::behind`].

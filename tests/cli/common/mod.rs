@@ -14,6 +14,7 @@
 //! | `command`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
 //! | `auth`, `tls`, `certificate_users` | members with users and certificates |
 //! | `http` | requests over HTTP/1.1 |
+//! | `installers` | checks of log lines and of the peer port |
 //! | `storage`, `migration` | data for the tests of these subjects |
 //! | `faults` | fault injection, load and checkers |
 //!
@@ -33,6 +34,7 @@ pub mod doctor;
 mod environment;
 pub mod faults;
 pub mod http;
+pub mod installers;
 mod member;
 pub mod migration;
 mod ports;

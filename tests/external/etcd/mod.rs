@@ -4,6 +4,7 @@ mod commands;
 mod etcdctl;
 mod migration;
 mod runbooks;
+mod settings;
 
 use crate::{
     common::{Cluster, ServerCommand},

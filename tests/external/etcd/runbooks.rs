@@ -87,7 +87,7 @@ fn wal_flag(member: &Member) -> String {
 
 async fn start(members: &mut [Member], server: &ServerCommand) {
     for member in &mut *members {
-        member.set_command(server);
+        member.set_command(server.clone());
         member.start();
     }
     for member in members {
@@ -319,7 +319,7 @@ async fn restore_in_place_and_by_copying() {
 }
 
 async fn failure(member: &mut Member, server: &ServerCommand) -> String {
-    member.set_command(server);
+    member.set_command(server.clone());
     member.start();
     member.ready().await.expect_err("it must not serve")
 }

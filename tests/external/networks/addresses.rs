@@ -9,7 +9,7 @@ use super::{
     lab::{PEER_PORT, TestNetwork, address, endpoint, set_addresses},
     scenario::Scenario,
 };
-use crate::common::{Clients, wait_for};
+use crate::common::{Clients, Cluster, ServerCommand, installers::wait_for_log, wait_for};
 
 const FLAGS: [&str; 2] = ["--heartbeat-interval=50", "--election-timeout=500"];
 
@@ -70,4 +70,30 @@ fn two_of_three_members_change_their_addresses() {
         }
         scenario.finish().await;
     });
+}
+
+/// Members compare the source address of a connection with the caller's certificate.
+#[tokio::test]
+async fn gate_makes_connections_come_from_the_advertised_address() {
+    let set_up = r#"ip link set lo up && ip addr add 10.9.0.1 dev lo && ip addr add 10.9.0.2 dev lo && exec "$@""#;
+    let server = ServerCommand::under_test().behind(["unshare", "--net", "sh", "-c", set_up, "sh"].map(str::to_owned).to_vec());
+    // `/proc` shows addresses in hexadecimal, with the last byte first.
+    for (is_on, source) in [(true, "0100090A:"), (false, "0200090A:")] {
+        // The member also listens at the address of its peer, so that connections are accepted.
+        let flags = [
+            "--listen-peer-urls=http://0.0.0.0:2380",
+            "--initial-advertise-peer-urls=http://10.9.0.1:2380",
+            "--initial-cluster=m1=http://10.9.0.1:2380,m2=http://10.9.0.2:2380",
+            &format!("--feature-gates=SetMemberLocalAddr={is_on}"),
+        ];
+        let mut cluster = Cluster::unjoined(&server, 1, &flags);
+        cluster.members[0].start();
+        wait_for_log(&cluster.members[0], "a peer refused the connection").await;
+        let connection = wait_for("a connection to the peer", async || {
+            let sockets = std::fs::read_to_string(format!("/proc/{}/net/tcp", cluster.members[0].pid())).unwrap();
+            sockets.lines().find(|line| line.split_whitespace().nth(2) == Some("0200090A:094C")).map(str::to_owned)
+        })
+        .await;
+        assert!(connection.split_whitespace().nth(1).unwrap().starts_with(source), "{connection}");
+    }
 }

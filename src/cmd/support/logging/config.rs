@@ -3,9 +3,10 @@
 use quorate_core::config::LogLevel as Level;
 use std::path::PathBuf;
 
-/// Target of events that end the server. They have the level `fatal` and are logged at every
-/// `--log-level`.
-pub(crate) const FATAL: &str = "fatal";
+/// Target of events that end the server. They are logged at every `--log-level`.
+pub(crate) const EXIT: &str = "exit";
+/// Like [`EXIT`], but with the level `fatal`.
+pub(crate) const FATAL: &str = "exit::fatal";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum LogFormat {

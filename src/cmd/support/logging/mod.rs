@@ -11,7 +11,7 @@ mod line;
 mod queue;
 mod sink;
 
-pub(crate) use config::{FATAL, LogConfig, LogFormat, LogOutput, Rotation};
+pub(crate) use config::{EXIT, FATAL, LogConfig, LogFormat, LogOutput, Rotation};
 
 use std::{cell::RefCell, sync::Arc};
 
@@ -68,7 +68,7 @@ impl LogLayer {
             return false;
         }
         let target = metadata.target();
-        if target == FATAL {
+        if target.starts_with(EXIT) {
             return true;
         }
         let is_below = |own: &str| target.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"));
@@ -111,7 +111,7 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         let stamp = Stamp::now(&self.zone);
         let write = |line: &mut LogLine| {
             line.fill(self.format, &stamp, event);
-            self.queue.write(line.bytes(), event.metadata().target() == FATAL);
+            self.queue.write(line.bytes(), event.metadata().target().starts_with(EXIT));
         };
         LINE.with(|shared| match shared.try_borrow_mut() {
             Ok(mut line) => write(&mut line),

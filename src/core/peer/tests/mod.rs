@@ -271,6 +271,7 @@ fn caller(ids: Ids) -> Dialer {
         ids,
         attempt_timeout: super::limits::ATTEMPT_TIMEOUT_MIN,
         tls: None,
+        source_address: None,
         directories: Arc::new(Directories::unknown()),
         moved_members: Arc::default(),
     }

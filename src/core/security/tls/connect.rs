@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::PathBuf,
     pin::Pin,
     sync::Arc,
@@ -47,6 +47,7 @@ pub struct Connector {
     tls: Option<(Arc<ClientTls>, String)>,
     tcp_timeout: Option<Duration>,
     offers_http_2: bool,
+    source: Option<IpAddr>,
 }
 
 #[derive(Clone, Debug)]
@@ -85,7 +86,7 @@ impl Connector {
         } else {
             None
         };
-        Ok(Self { target, tls, tcp_timeout: None, offers_http_2: true })
+        Ok(Self { target, tls, tcp_timeout: None, offers_http_2: true, source: None })
     }
 
     /// Limits the TCP handshake, but not the TLS handshake after it.
@@ -96,6 +97,11 @@ impl Connector {
     /// Does not offer HTTP/2 in the TLS handshake. etcd's peer port would choose it, and then fail.
     pub(crate) fn with_http_1(self) -> Self {
         Self { offers_http_2: false, ..self }
+    }
+
+    /// Sets the local address of TCP connections; `None` lets the system choose.
+    pub(crate) fn with_source(self, source: Option<IpAddr>) -> Self {
+        Self { source, ..self }
     }
 
     /// Returns the URI for requests over this connection.
@@ -133,6 +139,7 @@ impl Connector {
                 let mut connector = HttpConnector::new_with_resolver(Resolved(addresses));
                 connector.enforce_http(false);
                 connector.set_nodelay(true);
+                connector.set_local_address(self.source);
                 connector.set_connect_timeout(timeout);
                 let connected = connector.call(uri.clone()).await.map_err(innermost)?;
                 Socket::Tcp(connected.into_inner())

@@ -70,7 +70,8 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
     };
     let others = config.initial_cluster.iter().filter(|other| other.name != config.name);
     let urls: Vec<String> = others.flat_map(|other| other.peer_urls.clone()).collect();
-    let answers = join_all(urls.iter().map(|url| peer::ask_cluster(url, member, limit, tls.as_ref()))).await;
+    let answers =
+        join_all(urls.iter().map(|url| peer::ask_cluster(url, member, limit, tls.as_ref(), config.peer_source_address))).await;
     let mut round = Round::default();
     for (url, answer) in urls.into_iter().zip(answers) {
         match answer {

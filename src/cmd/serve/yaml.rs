@@ -1,0 +1,80 @@
+//! The structure of a YAML file, as etcd's library (`sigs.k8s.io/yaml`) reads it.
+//!
+//! - Only the first document counts, and tags are ignored.
+//! - Of two equal keys the last counts. A merge (`<<`) also replaces the keys before it.
+
+use std::{collections::BTreeMap, fmt};
+
+use serde::de::{Deserialize, Deserializer, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor};
+
+/// A part of a file. Numbers and truth values are texts, because the flag decides their type.
+#[derive(Debug)]
+pub(crate) enum Node {
+    Null,
+    Scalar(String),
+    List(Vec<Node>),
+    Mapping(BTreeMap<String, Node>),
+}
+
+/// Parses the first document of a file.
+pub(crate) fn parse(text: &str) -> Result<Node, serde_norway::Error> {
+    serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).next().map_or(Ok(Node::Null), Node::deserialize)
+}
+
+impl<'de> Deserialize<'de> for Node {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(NodeVisitor)
+    }
+}
+
+struct NodeVisitor;
+
+macro_rules! visit_scalars {
+    ($($method:ident: $type:ty),*) => {$(
+        fn $method<E>(self, value: $type) -> Result<Node, E> {
+            Ok(Node::Scalar(value.to_string()))
+        }
+    )*};
+}
+
+impl<'de> Visitor<'de> for NodeVisitor {
+    type Value = Node;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a number of at most 64 bits, or a text in quotes")
+    }
+
+    visit_scalars!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64, visit_str: &str);
+
+    fn visit_unit<E>(self) -> Result<Node, E> {
+        Ok(Node::Null)
+    }
+
+    fn visit_none<E>(self) -> Result<Node, E> {
+        Ok(Node::Null)
+    }
+
+    fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<Node, A::Error> {
+        tagged.variant::<IgnoredAny>()?.1.newtype_variant()
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Node, A::Error> {
+        std::iter::from_fn(|| items.next_element().transpose()).collect::<Result<_, _>>().map(Node::List)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Node, A::Error> {
+        let mut mapping = BTreeMap::new();
+        while let Some((key, value)) = entries.next_entry::<String, Node>()? {
+            if key != "<<" {
+                mapping.insert(key, value);
+                continue;
+            }
+            // In a list of merges the first counts.
+            for merged in (if let Node::List(list) = value { list } else { vec![value] }).into_iter().rev() {
+                let Node::Mapping(merged) = merged else { return Err(serde::de::Error::custom("<< needs a mapping")) };
+                mapping.extend(merged);
+            }
+        }
+        Ok(Node::Mapping(mapping))
+    }
+}
