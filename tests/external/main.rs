@@ -8,6 +8,7 @@
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second |
 //! | `faults` | Go, and root or user namespaces |
+//! | `image` | root, `unshare` of util-linux, and curl |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |
 //! | `prometheus` | Prometheus, or apt to download it |
 //! | `terminal` | `script` of util-linux |
@@ -24,6 +25,7 @@ mod clients;
 mod common;
 mod etcd;
 mod faults;
+mod image;
 mod networks;
 mod programs;
 mod prometheus;
