@@ -6,7 +6,7 @@
 //! | module | needs |
 //! |---|---|
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
-//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second |
+//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. One test needs kube-apiserver, or micromamba to install it |
 //! | `faults` | Go, and root or user namespaces |
 //! | `image` | root, `unshare` of util-linux, and curl |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |

@@ -211,6 +211,23 @@ pub async fn prometheus() -> PathBuf {
     program
 }
 
+/// The API server of Kubernetes: the installed one, or else that of conda-forge.
+pub async fn kube_apiserver() -> PathBuf {
+    if is_installed("kube-apiserver") {
+        return "kube-apiserver".into();
+    }
+    let home = install_dir("kubernetes").join("env");
+    if !home.join("bin/kube-apiserver").exists() {
+        require("micromamba");
+        let mut create = Command::new("micromamba");
+        create
+            .args(["create", "--quiet", "--yes", "--channel", "conda-forge", "kubernetes-server=1.34.3", "--prefix"])
+            .arg(&home);
+        install(create).await;
+    }
+    home.join("bin/kube-apiserver")
+}
+
 fn source_dir(language: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/external/clients").join(language)
 }

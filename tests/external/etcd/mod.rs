@@ -2,6 +2,7 @@
 
 mod commands;
 mod etcdctl;
+mod kubernetes;
 mod migration;
 mod runbooks;
 mod settings;

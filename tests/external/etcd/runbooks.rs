@@ -12,8 +12,8 @@ use std::{
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        self, AuthUserAddRequest, LeaseGrantRequest, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
-        MemberRemoveRequest, MemberUpdateRequest, PutRequest,
+        self, AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, MemberAddRequest, MemberListRequest,
+        MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, PutRequest,
     },
 };
 use tokio::time::timeout;
@@ -230,11 +230,9 @@ async fn remove_a_member_and_add_it_again() {
             clients.cluster.member_promote(with_token(&token, MemberPromoteRequest { id })).await.is_ok()
         })
         .await;
-        let ours = Clients::to(&members[2].endpoint()).await;
-        wait_until("the learner knows that", async || {
-            ours.clone().kv.range(with_token(&token, auth::range("a", ""))).await.is_ok()
-        })
-        .await;
+        let mut promoted = Clients::to(&members[2].endpoint()).await;
+        let login = AuthenticateRequest { name: "root".into(), password: auth::PASSWORD.into() };
+        wait_until("the learner knows that", async || promoted.auth.authenticate(login.clone()).await.is_ok()).await;
         let after = state(members).await;
         assert_eq!((&after.data, after.cluster_id, after.members.len()), (&before.data, before.cluster_id, 3));
         assert!(after.members.iter().any(|member| member.id == id && !member.is_learner));

@@ -62,11 +62,9 @@ fn export_state_file(path: &Path) -> Result<File, BackupError> {
     let state = Lmdb::open_read_only(path)?;
     let disk = state.read()?;
     let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(path))?;
-    let create = |folder: &Path| {
-        disk_space::check_file(folder, bytes)?;
-        tempfile::tempfile_in(folder).map_err(|error| BackupError::from(RecoveryError::Scratch(error)))
-    };
-    let file = create(real.parent().unwrap_or(&real)).or_else(|_| create(&std::env::temp_dir()))?;
+    let beside = real.parent().filter(|folder| disk_space::check_file(folder, bytes).is_ok());
+    let file = beside.and_then(|folder| tempfile::tempfile_in(folder).ok()).map_or_else(tempfile::tempfile, Ok);
+    let file = file.map_err(RecoveryError::Scratch)?;
     let mut writer = BufWriter::new(&file);
     write(&mut writer, bytes, |file| export(disk.as_ref(), file)).and_then(|()| Ok(writer.flush()?)).map_err(at(path))?;
     drop(writer);

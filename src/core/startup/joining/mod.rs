@@ -62,7 +62,10 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
 /// Refuses to start while etcd runs at one of these peer URLs.
 pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) -> Result<(), ServeError> {
     let tls = super::tls_files::peer_calls(config)?;
-    let answers = join_all(urls.iter().map(|url| peer::runs_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address))).await;
+    let answers = join_all(
+        urls.iter().map(|url| peer::runs_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address)),
+    )
+    .await;
     let etcd = urls.iter().zip(answers).find(|(_, runs_etcd)| *runs_etcd);
     etcd.map_or(Ok(()), |(url, _)| Err(ServeError::PeerRunsEtcd { url: url.clone() }))
 }
