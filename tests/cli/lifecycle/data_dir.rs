@@ -207,7 +207,7 @@ async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start()
     cluster.members[0].kill();
     let data = cluster.members[0].data_dir.clone();
     to_old_layout(&data);
-    quorate(&["recover", "salvage", text(&data), text(&cluster.dir().join("saved"))]);
+    quorate(&["recover", "salvage", "--data-dir", text(&data), text(&cluster.dir().join("saved"))]);
     assert!(!data.join("member").exists());
 
     // An etcd has started beside these files.

@@ -35,11 +35,13 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// Bytes of records in one commit. Index rows are sorted within a commit, so larger ones change
-/// fewer pages.
-const BYTES_PER_COMMIT: usize = 24 << 20;
-/// Records in one commit.
-const RECORDS_PER_COMMIT: usize = 200_000;
+/// Bytes of records in one commit.
+const BYTES_PER_COMMIT: usize = 4 << 20;
+/// Bytes of index rows that are sorted together. Rows in random order would change every page of
+/// the index in each commit.
+const INDEX_BYTES_SORTED: usize = 80 << 20;
+/// Index rows in one commit. Each may change a page, which stays in memory until the commit.
+const INDEX_ROWS_PER_COMMIT: usize = 10_000;
 /// Entries of other buckets in one commit.
 const ROWS_PER_COMMIT: usize = 100_000;
 
@@ -132,13 +134,23 @@ struct KeyImport {
     hash: u32,
     /// Keys whose newest version has a lease.
     attached: HashMap<Bytes, (i64, Revision)>,
+    index: IndexRows,
+}
+
+/// Rows of the index that are not written yet.
+#[derive(Default)]
+struct IndexRows {
+    /// Keys and values, one after the other.
+    bytes: Vec<u8>,
+    /// Where each row begins, and the lengths of its key and value.
+    rows: Vec<(u32, u16, u8)>,
+    is_table_used: bool,
 }
 
 /// Rows of one commit.
 #[derive(Default)]
 struct KeyRows {
     records: Vec<(Revision, bool, Bytes)>,
-    index: Vec<(Vec<u8>, Version)>,
     long: Vec<(Revision, Version)>,
     bytes: usize,
 }
@@ -149,12 +161,16 @@ impl KeyImport {
         let (mut pending, mut compressor) = (KeyRows::default(), Compressor::default());
         while let Some((key, value)) = rows.next()? {
             self.add(key, Bytes::copy_from_slice(value), &mut pending)?;
-            if pending.bytes >= BYTES_PER_COMMIT || pending.records.len() >= RECORDS_PER_COMMIT {
+            if pending.bytes >= BYTES_PER_COMMIT {
                 std::mem::take(&mut pending).commit(store, &mut compressor)?;
                 progress(self.bytes);
             }
+            if self.index.bytes.len() >= INDEX_BYTES_SORTED {
+                self.index.write(store)?;
+            }
         }
         pending.commit(store, &mut compressor)?;
+        std::mem::take(&mut self.index).write(store)?;
         progress(self.bytes);
         Ok(())
     }
@@ -182,22 +198,49 @@ impl KeyImport {
         if table::is_long(&kv.key) {
             rows.long.push((revision, version));
         } else {
-            let mut index = Vec::new();
-            table::index_key(&kv.key, revision, &mut index);
-            rows.index.push((index, version));
+            self.index.add(&kv.key, revision, version);
         }
         self.last = revision;
         self.hash = add_to_hash(self.hash, key, &record);
         self.bytes += record.len() as u64;
-        rows.bytes += record.len();
+        rows.bytes += key.len() + record.len();
         rows.records.push((revision, tombstone, record));
         Ok(())
     }
 }
 
+impl IndexRows {
+    fn add(&mut self, key: &[u8], revision: Revision, version: Version) {
+        // Growing in steps would need the old and the new memory at once. Untouched pages cost nothing.
+        self.bytes.reserve((INDEX_BYTES_SORTED + 2 * table::BACKEND_KEY_BYTES_MAX).saturating_sub(self.bytes.len()));
+        let begin = self.bytes.len();
+        table::index_key(key, revision, &mut self.bytes);
+        let middle = self.bytes.len();
+        version.encode(&mut self.bytes);
+        self.rows.push((begin as u32, (middle - begin) as u16, (self.bytes.len() - middle) as u8));
+    }
+
+    fn write(&mut self, store: &dyn Durable) -> Result<()> {
+        let row = |&(begin, key, value): &(u32, u16, u8)| {
+            self.bytes[begin as usize..][..usize::from(key) + usize::from(value)].split_at(key.into())
+        };
+        self.rows.sort_unstable_by_key(|place| row(place).0);
+        for rows in self.rows.chunks(INDEX_ROWS_PER_COMMIT) {
+            store.commit(&mut |batch| {
+                rows.iter().map(row).try_for_each(|(key, value)| {
+                    if self.is_table_used { batch.put(Table::Index, key, value) } else { batch.append(Table::Index, key, value) }
+                })
+            })?;
+        }
+        self.bytes.clear();
+        self.rows.clear();
+        self.is_table_used = true;
+        Ok(())
+    }
+}
+
 impl KeyRows {
-    fn commit(mut self, store: &dyn Durable, compressor: &mut Compressor) -> Result<()> {
-        self.index.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
+    fn commit(self, store: &dyn Durable, compressor: &mut Compressor) -> Result<()> {
         store.commit(&mut |batch| {
             let mut batch = compressor.wrap(batch);
             let mut value = Vec::new();
@@ -209,7 +252,6 @@ impl KeyRows {
                 version.encode(&mut value);
                 value.clone()
             };
-            self.index.iter().try_for_each(|(key, version)| batch.put(Table::Index, key, &encoded(version)))?;
             self.long.iter().try_for_each(|(at, version)| batch.append(Table::Long, &table::revision_key(*at), &encoded(version)))
         })?;
         Ok(())
