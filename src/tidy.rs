@@ -29,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "src/core/",
         &[
             "limits",
+            "http_limits",
             "message_json",
             "clock",
             "background",

@@ -9,6 +9,7 @@
 //! | [`offline`] | backups, recovery and defragmentation while no server runs |
 //! | [`security`] | TLS for clients and proxies, and the settings for users |
 //! | [`clock`], [`limits`], [`message_json`] | the time, the limits and versions, messages as JSON |
+//! | [`http_limits`], [`client_port`] | the settings of all HTTP connections, and what the gRPC proxy shares with a member |
 //! | [`openapi_document`] | the description of the JSON gateway |
 //! | [`parts`] | the inner parts of a member, only for the simulator and the disk tests |
 //!
@@ -35,6 +36,7 @@
 
 pub mod clock;
 pub mod config;
+pub mod http_limits;
 pub mod limits;
 pub mod message_json;
 pub mod offline;
@@ -51,4 +53,13 @@ mod server;
 mod watch;
 
 pub use api::json_gateway::openapi::document as openapi_document;
-pub use listener::http2::{AnyAuthority, CANCELLED_CALLS_MAX};
+
+/// The parts of the client port that the gRPC proxy uses too, so that both serve the same clients.
+pub mod client_port {
+    pub use crate::listener::{
+        gzip::{Decompressed, encode_page, take_gzip_header},
+        paths::{redirect_to_clean, unescaped_path},
+        rejections::{RejectionLog, protocol_violation},
+        socket::{ClientStream, Protocol},
+    };
+}

@@ -13,8 +13,11 @@ use std::sync::LazyLock;
 
 use bytes::{Buf, Bytes};
 use prost::{DecodeError, Message, Name};
-use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, MessageDescriptor, SerializeOptions};
-use serde::{Serialize, Serializer};
+use prost_reflect::{
+    DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions,
+};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::{Deserializer, Value};
 
 /// Which of etcd's two JSON forms is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,17 +95,47 @@ impl MessageType {
     /// is ignored.
     ///
     /// Like etcd's JSON gateway, it accepts field names in snake_case and camelCase, integers as
-    /// numbers and strings, enums as names and numbers, and both alphabets of base64. Ignores
-    /// unknown fields and unknown names of enums.
+    /// numbers and strings, enums as names and numbers, and both alphabets of base64, also
+    /// with line breaks. Ignores unknown fields and unknown names of enums.
     ///
     /// # Errors
     /// The JSON is malformed, or a value does not fit its field.
     pub fn read(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), serde_json::Error> {
         let options = DeserializeOptions::new().deny_unknown_fields(false);
-        let json = &mut serde_json::Deserializer::from_slice(json);
-        let message = DynamicMessage::deserialize_with_options(self.0.clone(), json, &options)?;
+        let read = DynamicMessage::deserialize_with_options(self.0.clone(), &mut Deserializer::from_slice(json), &options);
+        let message = read.or_else(|error| {
+            // Unusual forms are rare, so only they pay for a second pass.
+            let Ok(mut value) = Value::deserialize(&mut Deserializer::from_slice(json)) else { return Err(error) };
+            normalize(&mut value, &Kind::Message(self.0.clone()));
+            DynamicMessage::deserialize_with_options(self.0.clone(), value, &options).map_err(|_| error)
+        })?;
         message.encode(out).expect("a vector has room for every message");
         Ok(())
+    }
+}
+
+/// Rewrites the forms that only Go's reader accepts: base64 with line breaks, and integers such as
+/// `"5.0"` or `"1e3"`. Source: Go's protobuf 1.36, `encoding/protojson/decode.go`.
+fn normalize(value: &mut Value, kind: &Kind) {
+    /// Below this, a float holds every integer exactly.
+    const EXACT_MAX: f64 = (1_u64 << 53) as f64;
+    let number = match (&mut *value, kind) {
+        (Value::Array(items), _) => return items.iter_mut().for_each(|item| normalize(item, kind)),
+        (Value::Object(fields), Kind::Message(message)) => {
+            for (name, value) in fields {
+                if let Some(field) = message.get_field_by_name(name).or_else(|| message.get_field_by_json_name(name)) {
+                    normalize(value, &field.kind());
+                }
+            }
+            return;
+        }
+        (Value::String(text), Kind::Bytes) => return text.retain(|c| c != '\r' && c != '\n'),
+        (Value::String(text), Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64) => text.parse::<f64>().ok(),
+        (Value::Number(number), Kind::Enum(_)) => number.as_f64(),
+        _ => return,
+    };
+    if let Some(number) = number.filter(|number| number.fract() == 0.0 && number.abs() < EXACT_MAX) {
+        *value = (number as i64).into();
     }
 }
 
@@ -289,6 +322,8 @@ mod tests {
         for json in [
             r#"{"lease":"x"}"#,
             r#"{"lease":1.5}"#,
+            r#"{"lease":"1.5"}"#,
+            r#"{"lease":"9007199254740993.0"}"#,
             r#"{"key":"not base64!"}"#,
             r#"{"key":5}"#,
             r#"{"ignore_value":"yes"}"#,

@@ -39,14 +39,19 @@ pub async fn go() -> Command {
 
 /// Builds a program of the Go module: `session` in its root, or the one in the folder `name`.
 pub async fn go_program(name: &str) -> PathBuf {
+    go_module("go", name).await
+}
+
+/// Like [`go_program`], for the module in the folder `module`.
+pub async fn go_module(module: &str, name: &str) -> PathBuf {
     static LOCK: Mutex<()> = Mutex::const_new(());
     require("go");
     let _guard = LOCK.lock().await;
-    let home = install_dir("go");
+    let home = install_dir(module);
     let binary = home.join(name);
     let package = if name == "session" { ".".to_owned() } else { format!("./{name}") };
     let mut build = Command::new("go");
-    build.arg("build").arg("-o").arg(&binary).arg(package).current_dir(source_dir("go"));
+    build.arg("build").arg("-o").arg(&binary).arg(package).current_dir(source_dir(module));
     build.env("GOFLAGS", "-buildvcs=false");
     install(build).await;
     binary

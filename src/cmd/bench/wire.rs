@@ -43,9 +43,6 @@ use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
 pub(crate) const PREFIX_BYTES: usize = 5;
 /// Longest accepted response. Source: etcd 3.7, `client/v3/options.go`.
 const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
-/// Receive windows, large enough that window updates are rare and never delay a response.
-const STREAM_WINDOW_BYTES: u32 = 4 << 20;
-const CONNECTION_WINDOW_BYTES: u32 = 64 << 20;
 
 /// A server's address, `host:port`, without its scheme.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,13 +118,8 @@ impl Http2Connection {
     async fn handshake(endpoint: &Endpoint, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<Http2Connection> {
         let url = endpoint.url(tls);
         let stream = Connector::new(&url, tls)?.connect().await?;
-        let (sender, mut connection) = h2::client::Builder::new()
-            .enable_push(false)
-            .initial_max_send_streams(1 << 16)
-            .initial_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .handshake::<_, Bytes>(NoVectoredWrites(stream))
-            .await?;
+        let (sender, mut connection) =
+            quorate_core::http_limits::load_generator().handshake::<_, Bytes>(NoVectoredWrites(stream)).await?;
         let mut pings = connection.ping_pong().expect("the ping handle is taken once");
         let mut pong = pin!(pings.ping(h2::Ping::opaque()));
         poll_fn(|cx| {

@@ -4,6 +4,7 @@ use std::{future::ready, sync::Arc, time::Instant};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use quorate_core::client_port::{Decompressed, take_gzip_header};
 use quorate_proto::Encoded;
 use tonic::{
     Request, Response, Status, Streaming,
@@ -30,13 +31,14 @@ const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accep
 /// with the error that Go's clients expect.
 const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 
-pub(crate) async fn answer(proxy: Arc<Proxy>, request: http::Request<Body>) -> http::Response<Body> {
+pub(crate) async fn answer(proxy: Arc<Proxy>, mut request: http::Request<Body>) -> http::Response<Body> {
     let (request_bytes_max, _) = proxy.flags.message_limits();
     let method = Method { proxy, path: request.uri().path().to_owned() };
-    Grpc::new(Encoded)
-        .max_decoding_message_size(request_bytes_max.saturating_add(OVERSIZE_BYTES))
-        .streaming(method, request)
-        .await
+    let bytes_max = request_bytes_max.saturating_add(OVERSIZE_BYTES);
+    if take_gzip_header(request.headers_mut()) {
+        request = request.map(|body| Body::new(Decompressed::new(body, bytes_max)));
+    }
+    Grpc::new(Encoded).max_decoding_message_size(bytes_max).streaming(method, request).await
 }
 
 struct Method {

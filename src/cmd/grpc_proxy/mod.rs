@@ -25,7 +25,10 @@ mod wire;
 
 use std::{
     process::ExitCode,
-    sync::{Arc, atomic::AtomicI64},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, AtomicU64},
+    },
 };
 
 use parking_lot::Mutex;
@@ -73,6 +76,7 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
         cache: Mutex::new(cache::Cache::new(flags.cache_ttl)),
         feeds: Arc::default(),
         revision: AtomicI64::new(0),
+        violations: AtomicU64::new(0),
         flags,
     });
     tracing::info!(address = %listener.address, "started gRPC proxy");

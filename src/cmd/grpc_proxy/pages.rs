@@ -1,6 +1,10 @@
 //! The proxy's HTTP pages: health checks and metrics.
 
-use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use std::sync::atomic::Ordering;
+
+use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE, request::Parts};
+use http_body_util::Full;
+use quorate_core::client_port::{encode_page, redirect_to_clean, unescaped_path};
 use quorate_proto::etcdserverpb::RangeRequest;
 use serde_json::json;
 use tonic::{Code, body::Body};
@@ -14,7 +18,11 @@ use crate::cmd::support::{client::fetch_page, proxy::endpoints::DIAL_TIMEOUT};
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const JSON: &str = "application/json";
 
-pub(crate) async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
+pub(crate) async fn answer(proxy: &Proxy, request: &Parts) -> Response<Body> {
+    if let Some(redirect) = redirect_to_clean(&request.uri, Body::empty()) {
+        return redirect;
+    }
+    let path = &*unescaped_path(&request.uri);
     let (status, kind, text) = match path {
         "/health" | "/proxy/health" => match check_health(proxy).await {
             Ok(()) => (StatusCode::OK, JSON, json!({"health": "true", "reason": ""}).to_string()),
@@ -27,10 +35,11 @@ pub(crate) async fn answer(proxy: &Proxy, path: &str) -> Response<Body> {
         "/proxy/metrics" => (StatusCode::OK, TEXT, metrics(proxy)),
         _ => (StatusCode::NOT_FOUND, TEXT, "404 page not found\n".to_owned()),
     };
-    let mut response = Response::new(Body::new(text));
+    let mut response = Response::new(());
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-    response
+    let page = if path.ends_with("/metrics") { encode_page(text, &request.headers, response.headers_mut()) } else { text.into() };
+    response.map(|()| Body::new(Full::new(page)))
 }
 
 /// Tries a linearizable read. A member that refuses it for a missing login counts as healthy.
@@ -59,5 +68,7 @@ fn metrics(proxy: &Proxy) -> String {
         let name = format!("etcd_grpc_proxy_{name}_total");
         text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n");
     }
-    text
+    let (name, value) = ("quorate_client_connections_closed_total", proxy.violations.load(Ordering::Relaxed));
+    text += &format!("# HELP {name} Connections that the proxy closed\n# TYPE {name} counter\n");
+    text + &format!("{name}{{reason=\"protocol\"}} {value}\n")
 }

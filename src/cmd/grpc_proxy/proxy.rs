@@ -2,7 +2,10 @@
 
 use super::{cache, flags::Flags, namespace, upstream, watch};
 use parking_lot::Mutex;
-use std::sync::{Arc, atomic::AtomicI64};
+use std::sync::{
+    Arc,
+    atomic::{AtomicI64, AtomicU64},
+};
 
 pub(crate) struct Proxy {
     pub flags: Flags,
@@ -12,4 +15,6 @@ pub(crate) struct Proxy {
     pub feeds: Arc<watch::Feeds>,
     /// The highest revision in a response so far, if reads are ordered.
     pub revision: AtomicI64,
+    /// Connections that were closed because their client violated the protocol.
+    pub violations: AtomicU64,
 }

@@ -1,15 +1,16 @@
 //! A port of the proxy: TLS, HTTP, and the split between gRPC calls and pages.
 
-use std::{convert::Infallible, sync::Arc};
+use std::{
+    convert::Infallible,
+    sync::{Arc, atomic::Ordering},
+};
 
 use anyhow::anyhow;
 use futures_util::future::BoxFuture;
-use http::{Request, Response, header::CONTENT_TYPE};
+use http::{Request, Response, Version, header::CONTENT_TYPE};
 use hyper::{body::Incoming, service::service_fn};
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::conn::auto::Builder,
-};
+use hyper_util::rt::TokioIo;
+use tokio::time::timeout;
 use tonic::body::Body;
 
 use super::{calls, pages, proxy::Proxy};
@@ -18,7 +19,10 @@ use quorate_core::security::tls::{
     ServerTls, Socket, Stream,
     accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
-use quorate_core::{AnyAuthority, CANCELLED_CALLS_MAX};
+use quorate_core::{
+    client_port::{ClientStream, Protocol, RejectionLog, protocol_violation},
+    http_limits::{http1_server, http2_server},
+};
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,6 +35,7 @@ pub(crate) struct Port {
     proxy: Arc<Proxy>,
     tls: Option<Arc<ServerTls>>,
     handshakes: Arc<Handshakes>,
+    rejections: RejectionLog,
     services: Services,
 }
 
@@ -45,45 +50,52 @@ impl Port {
             proxy: Arc::clone(proxy),
             tls,
             handshakes: Handshakes::new(HALF_OPEN_MAX, HANDSHAKE_TIMEOUT),
+            rejections: RejectionLog::default(),
             services,
         });
         listener.run(&|socket| Box::pin(Arc::clone(&port).serve(socket))).await
     }
 
     async fn serve(self: Arc<Self>, socket: Socket) -> anyhow::Result<()> {
-        let stream = self.open(socket).await?;
-        let flags = &self.proxy.flags;
-        let pings = !flags.grpc_keepalive_interval.is_zero() && !flags.grpc_keepalive_timeout.is_zero();
-        let mut http = Builder::new(TokioExecutor::new());
-        http.http1().timer(TokioTimer::new());
-        http.http2()
-            .timer(TokioTimer::new())
-            .max_concurrent_streams(Some(flags.max_concurrent_streams).filter(|limit| *limit > 0))
-            .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
-            .keep_alive_interval(pings.then_some(flags.grpc_keepalive_interval))
-            .keep_alive_timeout(flags.grpc_keepalive_timeout);
-        let service = service_fn(move |request| self.answer(request));
-        http.serve_connection(TokioIo::new(AnyAuthority::new(stream)), service).await.map_err(|error| anyhow!(error))
+        let remote = if let Socket::Tcp(stream) = &socket { stream.peer_addr()?.to_string() } else { "unix".to_owned() };
+        let (protocol, stream) = self.open(socket).await?;
+        let (flags, port) = (&self.proxy.flags, Arc::clone(&self));
+        let (io, service) = (TokioIo::new(stream), service_fn(move |request| port.answer(request)));
+        let ended = match protocol {
+            // Every page is answered within seconds, so a client that is gone need not be noticed.
+            Protocol::Http1 => http1_server().half_close(true).serve_connection(io, service).await,
+            Protocol::Http2 => {
+                let streams_max = Some(flags.max_concurrent_streams).filter(|limit| *limit > 0);
+                let http2 = http2_server(streams_max, flags.grpc_keepalive_interval, flags.grpc_keepalive_timeout);
+                http2.serve_connection(io, service).await
+            }
+        };
+        if let Some(violation) = ended.as_ref().err().and_then(protocol_violation) {
+            self.proxy.violations.fetch_add(1, Ordering::Relaxed);
+            self.rejections.log_closed(&remote, &violation);
+        }
+        Ok(ended?)
     }
 
-    async fn open(&self, socket: Socket) -> anyhow::Result<Stream> {
-        if let Some(tls) = &self.tls {
-            let opened = self.handshakes.open(&mut self.handshakes.begin(), socket, false, || tls.both()).await;
-            return opened.map_err(|error| anyhow!("{error}"));
-        }
-        if let Socket::Tcp(stream) = &socket {
-            tokio::time::timeout(HANDSHAKE_TIMEOUT, stream.peek(&mut [0])).await??;
-        }
-        Ok(Stream::Plain(socket))
+    /// Does the TLS handshake if the port has TLS, and detects the protocol.
+    async fn open(&self, socket: Socket) -> anyhow::Result<(Protocol, ClientStream<Stream>)> {
+        let mut half_open = self.handshakes.begin();
+        let stream = match &self.tls {
+            Some(tls) => {
+                self.handshakes.open(&mut half_open, socket, false, || tls.both()).await.map_err(|error| anyhow!("{error}"))?
+            }
+            None => Stream::Plain(socket),
+        };
+        Ok(timeout(HANDSHAKE_TIMEOUT, ClientStream::open(stream)).await??)
     }
 
     fn answer(&self, request: Request<Incoming>) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
         let proxy = Arc::clone(&self.proxy);
         let is_grpc = request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
-        if is_grpc && self.services == Services::All {
+        if is_grpc && request.version() == Version::HTTP_2 && self.services == Services::All {
             Box::pin(async move { Ok(calls::answer(proxy, request.map(Body::new)).await) })
         } else {
-            Box::pin(async move { Ok(pages::answer(&proxy, request.uri().path()).await) })
+            Box::pin(async move { Ok(pages::answer(&proxy, &request.into_parts().0).await) })
         }
     }
 }

@@ -25,18 +25,14 @@ use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},
 };
-use tonic::{
-    Code, Extensions, Request, Status, Streaming,
-    client::Grpc,
-    metadata::MetadataValue,
-    transport::{Channel, Endpoint},
-};
+use tonic::{Code, Extensions, Request, Status, Streaming, client::Grpc, metadata::MetadataValue, transport::Channel};
 
 use super::{
     flags::Flags,
     wire::{Call, MEMBER_LIST, REQUIRE_LEADER, decode},
 };
 use crate::cmd::support::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_error};
+use quorate_core::http_limits::{self, Windows};
 use quorate_core::security::tls::connect::Connector;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,10 +44,6 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// Connections for watches to one member. Several are needed, because each has a limit of streams.
 const WATCH_CONNECTIONS: usize = 16;
-/// Limit of unread bytes in one call. The connection's window is 1,024 times larger, so that
-/// stalled clients do not block the others.
-const STREAM_WINDOW_BYTES: u32 = 1 << 20;
-const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
 /// The members, with the one in use first.
 pub(crate) struct Upstream {
@@ -183,12 +175,10 @@ impl MemberConnections {
         let url = address(endpoint, flags.dials_with_tls()).map_err(|error| anyhow!("{error}"))?;
         let tls = (url.starts_with("https:") || url.starts_with("unixs:")).then(|| flags.client_tls()).transpose()?;
         let connector = Connector::new(&url, tls.as_ref())?;
-        let mut settings = Endpoint::from(connector.uri())
+        let mut settings = http_limits::endpoint(connector.uri(), Windows::PROXY)
             .connect_timeout(DIAL_TIMEOUT)
             .http2_keep_alive_interval(flags.dial_keepalive_time.max(PING_INTERVAL_MIN))
-            .keep_alive_while_idle(flags.permit_without_stream)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
+            .keep_alive_while_idle(flags.permit_without_stream);
         if !flags.dial_keepalive_timeout.is_zero() {
             settings = settings.keep_alive_timeout(flags.dial_keepalive_timeout);
         }

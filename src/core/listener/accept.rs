@@ -18,7 +18,6 @@ mod tls_tests;
 
 use std::{
     convert::Infallible,
-    error::Error as StdError,
     future::Future,
     io,
     pin::{Pin, pin},
@@ -26,16 +25,11 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use http::{Request, Response};
-use hyper::{
-    server::conn::{http1, http2},
-    service::service_fn,
-};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper::{body::Incoming, service::service_fn};
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt},
     sync::oneshot,
     task::JoinSet,
     time::{sleep, timeout},
@@ -50,11 +44,12 @@ use super::{
     connection_info::{AfterUpgrade, ConnectionInfo},
     connections::CloseReason,
     http::HttpHandler,
-    http2::{AnyAuthority, CANCELLED_CALLS_MAX, HEADER_BYTES_MAX, PREFACE},
+    rejections::protocol_violation,
     requests::{RequestHandler, Serves},
-    socket::{ClientStream, NewCalls},
+    socket::{ClientStream, Protocol},
 };
 use crate::{
+    http_limits::http1_server,
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,
@@ -65,29 +60,11 @@ use crate::{
 pub(crate) use super::bind::Listener;
 pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 
-/// Timeout for the first bytes of a connection, and for the header of each HTTP/1 request.
-const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after a failed accept. The usual cause is a lack of file descriptors, so an immediate
 /// retry would fail too.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Time for open requests to finish when the server stops.
 const STOP_GRACE: Duration = Duration::from_millis(500);
-/// HTTP/2 window of a stream: unread bytes of one request. Nearly every request fits, so its client
-/// does not have to wait for a window update.
-const STREAM_WINDOW_BYTES: u32 = 192 * 1024;
-/// HTTP/2 window of a connection: unread bytes of all its requests.
-const CONNECTION_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
-/// Size of the smallest message that clients send repeatedly: the renewal of a lease with a small
-/// id.
-const MESSAGE_BYTES_MIN: u32 = 7;
-/// Response bytes that are buffered for a slow client, for each request.
-const SEND_BUFFER_BYTES: usize = 1024 * 1024;
-
-const _: () = assert!(STREAM_WINDOW_BYTES <= CONNECTION_WINDOW_BYTES);
-// h2 closes a connection that has too many small frames unread: it adds up `256 - size` of each and
-// compares the sum with half the connection's window. A client that renews all its leases at once
-// must stay below that.
-const _: () = assert!(STREAM_WINDOW_BYTES / MESSAGE_BYTES_MIN * (256 - MESSAGE_BYTES_MIN) <= CONNECTION_WINDOW_BYTES / 2);
 
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
@@ -186,7 +163,7 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
             () = stop.cancelled() => return,
             opened = open(socket, tls, plain, serves, &limits) => opened,
         };
-        let opened = match opened {
+        let (protocol, stream) = match opened {
             Ok(opened) => opened,
             Err(Some(reason)) => return limits.rejections.log(&remote, &reason),
             // A port check: the client connected and disconnected, or reset the connection.
@@ -198,8 +175,8 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
             grpc: Mutex::new(grpc),
             http: Mutex::new(http),
             metrics,
-            is_tls: matches!(opened.stream, Stream::Tls(_)),
-            certificate: if limits.pass_certificate { opened.stream.peer_certificate() } else { None },
+            is_tls: matches!(stream.get_ref(), Stream::Tls(_)),
+            certificate: if limits.pass_certificate { stream.get_ref().peer_certificate() } else { None },
             connection: Arc::new(ConnectionInfo {
                 address: remote.into(),
                 source,
@@ -208,7 +185,7 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
             }),
             limits,
         };
-        handle_requests(opened, handler, &stop, close_requested).await;
+        handle_requests(protocol, stream, handler, &stop, close_requested).await;
     }
 }
 
@@ -216,14 +193,6 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
 async fn accept_with_slot(listener: &Listener, limits: &ConnectionLimits) -> io::Result<(Accepted, impl Drop + use<>)> {
     let slot = limits.acquire_slot().await;
     Ok((listener.accept().await?, slot))
-}
-
-/// A connection whose protocol is known.
-struct Opened {
-    stream: Stream,
-    protocol: Protocol,
-    /// Bytes that were read to detect the protocol.
-    first: Bytes,
 }
 
 /// Does the TLS handshake if the listener has TLS, and detects the protocol.
@@ -235,9 +204,9 @@ async fn open(
     plain: bool,
     serves: Serves,
     limits: &ConnectionLimits,
-) -> Result<Opened, Option<String>> {
+) -> Result<(Protocol, ClientStream<Stream>), Option<String>> {
     let mut half_open = limits.handshakes.begin();
-    let mut stream = if let Some(tls) = tls {
+    let stream = if let Some(tls) = tls {
         let config = || if serves == Serves::Grpc { tls.http_2() } else { tls.both() };
         limits.handshakes.open(&mut half_open, socket, plain, config).await.map_err(|error| match error {
             HandshakeError::Gone => None,
@@ -246,17 +215,14 @@ async fn open(
     } else {
         Stream::Plain(socket)
     };
-    let detected = half_open.unless_evicted(timeout(HEADER_TIMEOUT, detect_protocol(&mut stream))).await;
-    let (protocol, first) = match detected {
-        Some(Ok(Ok(Some(detected)))) => detected,
-        Some(Ok(Ok(None) | Err(_))) => return Err(None),
-        Some(Err(_)) => return Err(Some("the client did not send its first bytes in time".to_owned())),
+    let (protocol, stream) = match half_open.unless_evicted(ClientStream::open(stream)).await {
+        Some(opened) => opened.map_err(|_| None)?,
         None => return Err(Some(HandshakeError::Evicted.to_string())),
     };
     if protocol == Protocol::Http1 && serves == Serves::Grpc {
         return Err(Some("only gRPC is served here, but the client uses HTTP/1".to_owned()));
     }
-    Ok(Opened { stream, protocol, first })
+    Ok((protocol, stream))
 }
 
 fn remove_ended(connections: &mut JoinSet<()>) {
@@ -274,7 +240,8 @@ fn is_connection_error(error: &io::Error) -> bool {
 
 /// Handles the requests of a connection until it is closed.
 async fn handle_requests<G, GB, H>(
-    Opened { stream, protocol, first }: Opened,
+    protocol: Protocol,
+    mut io: ClientStream<Stream>,
     handler: RequestHandler<G, H>,
     stop: &CancellationToken,
     mut close_requested: oneshot::Receiver<CloseReason>,
@@ -283,16 +250,17 @@ async fn handle_requests<G, GB, H>(
     GB: OutgoingBody,
     H: HttpHandler,
 {
-    let (handler, new_calls) = (Arc::new(handler), NewCalls::default());
-    let io = ClientStream::new(first, stream, new_calls.clone());
+    let (handler, new_calls) = (Arc::new(handler), io.new_calls());
+    let short_calls = (protocol == Protocol::Http1).then(|| io.allow_half_close());
     let shared_handler = Arc::clone(&handler);
-    let service = service_fn(move |request| Arc::clone(&shared_handler).handle(request, new_calls.clone()));
+    let service = service_fn(move |request: Request<Incoming>| {
+        let short_call = short_calls.as_ref().filter(|_| !H::may_wait(request.uri())).cloned();
+        Arc::clone(&shared_handler).handle(request, new_calls.clone(), short_call)
+    });
     let (limits, remote) = (&handler.limits, &*handler.connection.address);
     let ended = match protocol {
         Protocol::Http1 => {
-            let mut builder = http1::Builder::new();
-            builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(HEADER_BYTES_MAX as usize);
-            let connection = builder.serve_connection(TokioIo::new(io), service).with_upgrades();
+            let connection = http1_server().serve_connection(TokioIo::new(io), service).with_upgrades();
             let close = &mut close_requested;
             let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
             match handler.connection.after_upgrade.take() {
@@ -307,27 +275,16 @@ async fn handle_requests<G, GB, H>(
             }
         }
         Protocol::Http2 => {
-            let mut builder = http2::Builder::new(TokioExecutor::new());
-            builder
-                .timer(TokioTimer::new())
-                .max_concurrent_streams(limits.streams_max)
-                .initial_stream_window_size(STREAM_WINDOW_BYTES)
-                .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-                .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
-                .max_send_buf_size(SEND_BUFFER_BYTES)
-                .max_header_list_size(HEADER_BYTES_MAX)
-                .keep_alive_interval(limits.ping_interval)
-                .keep_alive_timeout(limits.ping_timeout);
-            let connection = builder.serve_connection(TokioIo::new(AnyAuthority::new(io)), service);
+            let connection = limits.http2.serve_connection(TokioIo::new(io), service);
             run_until_closed(pin!(connection), stop, &mut close_requested, |connection| connection.graceful_shutdown()).await
         }
     };
     match ended {
         Ok(Ok(())) => {}
-        Ok(Err(error)) if is_malformed(&error) => limits.rejections.log(remote, &error_with_causes(&error)),
-        Ok(Err(error)) => {
-            tracing::debug!("remote-addr" = remote, error = error_with_causes(&error), "a connection broke");
-        }
+        Ok(Err(error)) => match protocol_violation(&error) {
+            Some(violation) => limits.report_violation(&handler.metrics, remote, &violation),
+            None => tracing::debug!("remote-addr" = remote, ?error, "a connection broke"),
+        },
         Err(reason) => {
             handler.metrics.connections_closed.with_label_values(&[reason.label()]).inc();
             limits.rejections.log_closed(remote, &reason.to_string());
@@ -365,51 +322,4 @@ where
         let _ = timeout(STOP_GRACE, connection).await;
     }
     Err(reason)
-}
-
-/// Whether the client violated the protocol. Broken connections do not count.
-fn is_malformed(error: &hyper::Error) -> bool {
-    let mut source = error.source();
-    while let Some(cause) = source {
-        if cause.is::<io::Error>() {
-            return false;
-        }
-        source = cause.source();
-    }
-    !(error.is_closed() || error.is_incomplete_message() || error.is_canceled() || error.is_timeout() || error.is_user())
-}
-
-/// Formats an error and its causes in one line.
-fn error_with_causes(error: &dyn StdError) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text += ": ";
-        text += &cause.to_string();
-        source = cause.source();
-    }
-    text
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Protocol {
-    Http1,
-    Http2,
-}
-
-/// Reads just enough bytes to detect the protocol. Returns `None` if the client sent nothing.
-async fn detect_protocol(io: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<(Protocol, Bytes)>> {
-    let mut first = [0; PREFACE.len()];
-    let mut len = 0;
-    while len < first.len() {
-        let read = io.read(&mut first[len..]).await?;
-        len += read;
-        if read == 0 && len == 0 {
-            return Ok(None);
-        }
-        if read == 0 || !PREFACE.starts_with(&first[..len]) {
-            return Ok(Some((Protocol::Http1, Bytes::copy_from_slice(&first[..len]))));
-        }
-    }
-    Ok(Some((Protocol::Http2, Bytes::copy_from_slice(&first))))
 }

@@ -12,6 +12,7 @@ use std::{
 use bytes::{Buf, Bytes};
 use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
+use http_body_util::{BodyExt, Either};
 use prometheus::IntCounter;
 use prost::Message as _;
 use tonic::{Code, Status, codegen::StdError};
@@ -21,6 +22,7 @@ use super::{
     call_reports::{CallReport, CallReports},
     connection_info::ConnectionInfo,
     grpc_timeout::parse_timeout,
+    gzip::Decompressed,
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 use crate::server::{
@@ -239,6 +241,15 @@ impl<B> RequestBody<B> {
     /// Whether the request waits for the rest of a message.
     fn is_incomplete(&self) -> bool {
         self.is_single || self.tally.as_ref().is_some_and(|tally| tally.messages.is_inside())
+    }
+}
+
+impl RequestBody {
+    /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
+    pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
+        let unfinished = Arc::clone(&self.unfinished);
+        let inner = Either::Right(Either::Right(Decompressed::new(self, bytes_max).boxed_unsync()));
+        Self { inner, tally: None, is_single: false, header_bytes: 0, message_bytes: 0, waiting: None, unfinished }
     }
 }
 

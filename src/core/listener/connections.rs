@@ -204,7 +204,12 @@ impl ConnectionUsage {
     /// Whether streams must send nothing more, because this connection has much unread data and
     /// memory is short.
     pub(crate) fn is_congested(&self) -> bool {
-        self.unread_bytes() > self.shared.budget.large_bytes() && self.shared.budget.excess() > 0
+        self.unread_bytes() > self.shared.budget.large_bytes() && self.is_memory_short()
+    }
+
+    /// Whether the unread responses of all clients take too much memory.
+    pub(crate) fn is_memory_short(&self) -> bool {
+        self.shared.budget.excess() > 0
     }
 
     pub(crate) fn unread_bytes(&self) -> usize {

@@ -16,13 +16,13 @@ use std::{borrow::Cow, fmt::Write, future::Future, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::{
-    HeaderValue, Method, Request, Response, StatusCode,
+    HeaderValue, Method, Request, Response, StatusCode, Uri,
     header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS},
 };
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 use hyper::body::Incoming;
 
-use super::body::BoxError;
+use super::{body::BoxError, gzip::encode_page, paths::unescaped_path};
 use crate::{peer::version_page, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
@@ -72,6 +72,11 @@ pub(crate) type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 /// Answers the HTTP requests of a listener that are not gRPC. It is cloned for each request.
 pub(crate) trait HttpHandler: Clone + Send + 'static {
     fn handle(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
+
+    /// Whether a request may wait without a limit. It then ends as soon as its client stops sending.
+    fn may_wait(_: &Uri) -> bool {
+        false
+    }
 }
 
 /// Serves the paths above.
@@ -118,12 +123,14 @@ impl HttpService {
 
     /// Handles a request. Its body is ignored.
     pub(crate) async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
-        let (method, path, query) = (request.method(), request.uri().path(), request.uri().query().unwrap_or(""));
+        let (method, path, query) = (request.method(), &*unescaped_path(request.uri()), request.uri().query().unwrap_or(""));
         if path == "/metrics" {
             let _turn = self.scrape.lock().await;
             tokio::task::yield_now().await;
             self.facts.refresh(&self.metrics).await;
-            return complete(StatusCode::OK, Metrics::CONTENT_TYPE, self.metrics.render());
+            let mut response = complete(StatusCode::OK, Metrics::CONTENT_TYPE, Bytes::new());
+            let page = encode_page(self.metrics.render(), request.headers(), response.headers_mut());
+            return response.map(|_| Either::Left(Full::new(page)));
         }
         let known = ["/version", "/health", "/debug/vars"].contains(&path)
             || checks_of(path, "/livez", Check::LIVE).is_some()

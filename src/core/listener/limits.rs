@@ -2,6 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hyper::server::conn::http2;
+use hyper_util::rt::TokioExecutor;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
@@ -10,9 +12,13 @@ use super::{
 };
 use crate::{
     config::ServerConfig,
+    http_limits::http2_server,
     peer::AcceptLimits,
     security::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
-    server::{ResponseBudget, metrics::fd_limit},
+    server::{
+        ResponseBudget,
+        metrics::{Metrics, fd_limit},
+    },
 };
 
 /// Minimum of file descriptors reserved for files and peer connections. Source: etcd 3.7,
@@ -38,9 +44,7 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
-    pub(super) streams_max: u32,
-    pub(super) ping_interval: Option<Duration>,
-    pub(super) ping_timeout: Duration,
+    pub(super) http2: Arc<http2::Builder<TokioExecutor>>,
     pub(super) rejections: Arc<RejectionLog>,
     pub(super) handshakes: Arc<Handshakes>,
     pub(super) hosts: Arc<HostWhitelist>,
@@ -60,14 +64,10 @@ impl ConnectionLimits {
     }
 
     pub(super) fn with_slots(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize, slots: usize) -> Self {
-        // A zero interval or timeout turns pings off, as in etcd. With a zero timeout, each ping
-        // would close the connection.
-        let pings = !config.grpc_keepalive_interval.is_zero() && !config.grpc_keepalive_timeout.is_zero();
+        let streams_max = Some(config.max_concurrent_streams.min(STREAMS_MAX));
         Self {
             slots: Arc::new(Semaphore::new(slots)),
-            streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
-            ping_interval: pings.then_some(config.grpc_keepalive_interval),
-            ping_timeout: config.grpc_keepalive_timeout,
+            http2: Arc::new(http2_server(streams_max, config.grpc_keepalive_interval, config.grpc_keepalive_timeout)),
             rejections: Arc::default(),
             reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, None)),
             handshakes: Handshakes::new(HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION), HANDSHAKE_TIMEOUT),
@@ -91,6 +91,12 @@ impl ConnectionLimits {
     pub(crate) fn enforce_limits(&self) -> impl Future<Output = ()> + use<> {
         let connections = Arc::clone(&self.connections);
         async move { connections.check_periodically().await }
+    }
+
+    /// Counts and logs a connection that is closed because its client violated the protocol.
+    pub(crate) fn report_violation(&self, metrics: &Metrics, remote: &str, error: &str) {
+        metrics.connections_closed.with_label_values(&["protocol"]).inc();
+        self.rejections.log(remote, error);
     }
 
     /// Waits for a free slot and closes idle connections to get one. Meanwhile new connections wait

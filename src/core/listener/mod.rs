@@ -2,8 +2,9 @@
 //!
 //! ```text
 //! limits       wait for a free slot
-//! accept       accept, TLS handshake, detect HTTP/1 or HTTP/2
-//! http2        replace an `:authority` that the library would refuse
+//! accept       accept, TLS handshake, run HTTP/1 or HTTP/2
+//! socket       detect the protocol, pace the reads
+//! authority    replace an `:authority` that the library would refuse
 //! requests     count each request and its response
 //!   ├─ gRPC    api::grpc::router
 //!   └─ other   host_whitelist, then api::http::router
@@ -23,6 +24,7 @@
 //! the log, a limited number of lines per second. [`traces`] sends sampled calls to a collector.
 
 pub(crate) mod accept;
+mod authority;
 mod bind;
 pub(crate) mod body;
 pub(crate) mod call_metrics;
@@ -31,13 +33,14 @@ pub(crate) mod connection_info;
 pub(crate) mod connections;
 pub(crate) mod early;
 pub(crate) mod grpc_timeout;
+pub(crate) mod gzip;
 mod host_whitelist;
 pub(crate) mod http;
-pub(crate) mod http2;
 pub(crate) mod limits;
 pub(crate) mod origins;
-mod rejections;
+pub(crate) mod paths;
+pub(crate) mod rejections;
 pub(crate) mod requests;
-mod socket;
+pub(crate) mod socket;
 pub(crate) mod traces;
 pub(crate) mod unfinished_requests;

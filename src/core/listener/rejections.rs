@@ -2,7 +2,12 @@
 //!
 //! Without the limit, a client that sends invalid data could fill the disk.
 
-use std::time::{Duration, Instant};
+use std::{
+    error::Error,
+    io,
+    iter::successors,
+    time::{Duration, Instant},
+};
 
 use parking_lot::Mutex;
 
@@ -11,6 +16,19 @@ use crate::clock;
 /// Lines in each [`PERIOD`].
 const LINES_MAX: u32 = 10;
 const PERIOD: Duration = Duration::from_secs(1);
+
+/// Describes the error that ended a connection, if the client violated the protocol or one of its
+/// limits. Broken connections do not count.
+pub fn protocol_violation(error: &hyper::Error) -> Option<String> {
+    let causes = || successors(Some(error as &dyn Error), |&cause| cause.source());
+    let is_violation = match causes().find_map(|cause| cause.downcast_ref::<io::Error>()) {
+        Some(cause) => cause.kind() == io::ErrorKind::InvalidData,
+        None => {
+            !(error.is_closed() || error.is_incomplete_message() || error.is_canceled() || error.is_timeout() || error.is_user())
+        }
+    };
+    is_violation.then(|| causes().map(ToString::to_string).collect::<Vec<_>>().join(": "))
+}
 
 /// Limits log lines for events that clients can cause.
 #[derive(Default)]
@@ -26,7 +44,7 @@ impl LogLimit {
 
 /// Logs rejected and closed connections.
 #[derive(Default)]
-pub(crate) struct RejectionLog {
+pub struct RejectionLog {
     lines: LogLimit,
 }
 
@@ -46,7 +64,7 @@ impl RejectionLog {
     }
 
     /// Logs that the server closed an accepted connection. The same limit applies.
-    pub(crate) fn log_closed(&self, remote: &str, reason: &str) {
+    pub fn log_closed(&self, remote: &str, reason: &str) {
         if self.admit() {
             tracing::warn!("remote-addr" = remote, reason, "closed connection on client endpoint");
         }

@@ -24,7 +24,7 @@ use super::{
     connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
     http::{Body as HttpBody, HttpHandler},
     limits::ConnectionLimits,
-    socket::NewCalls,
+    socket::CallCount,
 };
 use crate::{
     security::tls::PeerCertificate,
@@ -68,7 +68,8 @@ where
     pub(crate) async fn handle(
         self: Arc<Self>,
         request: Request<Incoming>,
-        new_call: NewCalls,
+        new_call: CallCount,
+        short_call: Option<CallCount>,
     ) -> Result<Response<CountedBody<GB>>, Infallible> {
         drop(new_call);
         let usage = Arc::clone(&self.connection.usage);
@@ -79,10 +80,17 @@ where
                 usage,
                 held: None,
                 _call: None,
+                _short_call: short_call,
             }));
         };
         let response = self.route(request).await;
-        Ok(response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: Some(call) }))
+        Ok(response.map(|body| CountedBody {
+            held: held(&body, &usage),
+            body,
+            usage,
+            _call: Some(call),
+            _short_call: short_call,
+        }))
     }
 
     /// Passes a request to the gRPC services or the HTTP endpoints.
@@ -153,6 +161,8 @@ pub(crate) struct CountedBody<GB> {
     /// when the client's flow-control window allows it.
     held: Option<UnreadCharge>,
     _call: Option<ActiveCall>,
+    /// Keeps the connection open if the client has closed its sending side.
+    _short_call: Option<CallCount>,
 }
 
 fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {

@@ -1,51 +1,133 @@
-//! A client's connection as HTTP sees it: it returns the bytes that protocol detection has
-//! consumed, and reads no faster than calls start.
+//! A client's connection as HTTP sees it.
+//!
+//! It detects the protocol, passes HTTP/2 through [`AnyAuthority`], and reads no faster than calls
+//! start. In HTTP/1 it lets a client that has closed its sending side receive its response.
 
 use std::{
     io::{self, IoSlice},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
-use bytes::{Buf, Bytes};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
+    time::{Sleep, sleep},
+};
+
+use super::authority::{AnyAuthority, PREFACE};
 
 /// Reads in a row before other tasks have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
 const READS_PER_TURN: usize = 2;
+/// Time for a response after the client has closed its sending side. It is above the default
+/// request timeout.
+const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
 
-/// Reads `first`, then from the connection.
+/// The version of HTTP that a client speaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    Http1,
+    Http2,
+}
+
+/// A connection whose protocol is known.
 ///
 /// Each call is a task. If one client opened thousands of calls at once, the tasks of all other
 /// clients would have to wait behind them. So after [`READS_PER_TURN`], the connection is not read
 /// until its calls have started.
-pub(crate) struct ClientStream<IO> {
-    first: Bytes,
+pub struct ClientStream<IO> {
     io: IO,
-    new_calls: NewCalls,
+    input: AnyAuthority,
+    /// The calls that have not started.
+    new_calls: CallCount,
     reads: usize,
+    half_close: Option<HalfClose>,
 }
 
-/// Counts the calls of a connection that have not started: each holds a clone.
+/// Counts calls of a connection: each holds a clone.
 #[derive(Clone, Default)]
-pub(crate) struct NewCalls(Arc<()>);
+pub(crate) struct CallCount(Arc<()>);
 
-impl NewCalls {
+impl CallCount {
     /// The connection and the service that creates the calls hold one clone each.
-    fn have_started(&self) -> bool {
+    fn is_zero(&self) -> bool {
         Arc::strong_count(&self.0) <= 2
     }
 }
 
+/// Hides the end of the input until the responses are sent, because hyper drops its call at that end.
+///
+/// hyper's own `half_close` would never notice that the client of a watch or a lock is gone.
+#[derive(Default)]
+struct HalfClose {
+    calls: CallCount,
+    has_unflushed: bool,
+    /// Set when the end is first hidden.
+    deadline: Option<Pin<Box<Sleep>>>,
+}
+
+impl HalfClose {
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.calls.is_zero() && !self.has_unflushed {
+            return Poll::Ready(());
+        }
+        self.deadline.get_or_insert_with(|| Box::pin(sleep(HALF_CLOSED_MAX))).as_mut().poll(cx)
+    }
+
+    fn note_flush(&mut self, cx: &Context<'_>) {
+        self.has_unflushed = false;
+        if self.calls.is_zero() && self.deadline.take().is_some() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
+impl<IO: AsyncRead + Unpin> ClientStream<IO> {
+    /// Reads just enough bytes to detect the protocol.
+    ///
+    /// # Errors
+    /// The connection broke, or ended before its first byte.
+    pub async fn open(mut io: IO) -> io::Result<(Protocol, Self)> {
+        let (mut first, mut len) = ([0; PREFACE.len()], 0);
+        while len < first.len() && PREFACE.starts_with(&first[..len]) {
+            match io.read(&mut first[len..]).await? {
+                0 if len == 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                0 => break,
+                read => len += read,
+            }
+        }
+        let protocol = if first == PREFACE { Protocol::Http2 } else { Protocol::Http1 };
+        let input = AnyAuthority::new(&first[..len]);
+        Ok((protocol, Self { io, input, new_calls: CallCount::default(), reads: 0, half_close: None }))
+    }
+}
+
 impl<IO> ClientStream<IO> {
-    pub(crate) fn new(first: Bytes, io: IO, new_calls: NewCalls) -> Self {
-        Self { first, io, new_calls, reads: 0 }
+    pub(super) fn get_ref(&self) -> &IO {
+        &self.io
+    }
+
+    /// Returns the count of calls that have not started.
+    pub(super) fn new_calls(&self) -> CallCount {
+        self.new_calls.clone()
+    }
+
+    /// Returns a count for the calls that are answered even if the client stops sending.
+    pub(super) fn allow_half_close(&mut self) -> CallCount {
+        self.half_close.insert(HalfClose::default()).calls.clone()
+    }
+
+    fn note_write(&mut self) {
+        if let Some(half_close) = &mut self.half_close {
+            half_close.has_unflushed = true;
+        }
     }
 
     /// Returns `Ready` if the connection may read.
     fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
-        if self.reads > READS_PER_TURN && self.new_calls.have_started() {
+        if self.reads > READS_PER_TURN && self.new_calls.is_zero() {
             self.reads = 0;
         }
         if self.reads < READS_PER_TURN {
@@ -59,29 +141,35 @@ impl<IO> ClientStream<IO> {
 
 impl<IO: AsyncRead + Unpin> AsyncRead for ClientStream<IO> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.first.is_empty() {
-            ready!(self.poll_turn(cx));
-            let read = Pin::new(&mut self.io).poll_read(cx, buffer);
-            if read.is_ready() {
-                self.reads += 1;
-            } else if self.new_calls.have_started() {
-                self.reads = 0;
-            }
-            return read;
+        let this = &mut *self;
+        ready!(this.poll_turn(cx));
+        let before = buffer.remaining();
+        let read = this.input.poll_read(&mut this.io, cx, buffer);
+        if read.is_ready() {
+            this.reads += 1;
+        } else if this.new_calls.is_zero() {
+            this.reads = 0;
         }
-        let len = self.first.len().min(buffer.remaining());
-        buffer.put_slice(&self.first[..len]);
-        self.first.advance(len);
+        ready!(read)?;
+        if let Some(half_close) = &mut this.half_close
+            && buffer.remaining() == before
+        {
+            // Nothing was read, so other tasks need no turn.
+            this.reads = 0;
+            ready!(half_close.poll_end(cx));
+        }
         Poll::Ready(Ok(()))
     }
 }
 
 impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        self.note_write();
         Pin::new(&mut self.io).poll_write(cx, data)
     }
 
     fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        self.note_write();
         Pin::new(&mut self.io).poll_write_vectored(cx, data)
     }
 
@@ -90,7 +178,11 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
+        ready!(Pin::new(&mut self.io).poll_flush(cx))?;
+        if let Some(half_close) = &mut self.half_close {
+            half_close.note_flush(cx);
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -102,14 +194,14 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 mod tests {
     use std::task::Waker;
 
-    use tokio::io::{AsyncReadExt, repeat};
+    use tokio::io::{AsyncWriteExt, repeat};
 
     use super::*;
 
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {
         for buffer_len in 1..8 {
-            let mut stream = ClientStream::new(Bytes::from_static(b"abc"), &b"defg"[..], NewCalls::default());
+            let (_, mut stream) = ClientStream::open(AsyncReadExt::chain(&b"abc"[..], &b"defg"[..])).await.unwrap();
             let mut read = Vec::new();
             loop {
                 let mut buffer = vec![0; buffer_len];
@@ -122,12 +214,25 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn protocol_detection_reads_no_more_than_needed() {
+        let detected = async |bytes: &[u8]| ClientStream::open(bytes).await.ok().map(|(protocol, _)| protocol);
+        assert_eq!(detected(PREFACE).await, Some(Protocol::Http2));
+        assert_eq!(detected(b"P").await, Some(Protocol::Http1), "it ended before it was clear");
+        assert_eq!(detected(b"POST /v3/kv/put HTTP/1.1\r\n").await, Some(Protocol::Http1));
+        assert_eq!(detected(b"").await, None);
+        // It does not wait for more if the first byte already differs.
+        let (mut client, server) = tokio::io::duplex(64);
+        client.write_all(b"G").await.unwrap();
+        assert_eq!(ClientStream::open(server).await.unwrap().0, Protocol::Http1);
+    }
+
     /// Regression: a client that opened 240,000 watches at once delayed all other clients by
     /// seconds.
-    #[test]
-    fn connection_reads_no_faster_than_its_calls_start() {
-        let new_calls = NewCalls::default();
-        let mut stream = ClientStream::new(Bytes::new(), repeat(7), new_calls.clone());
+    #[tokio::test]
+    async fn connection_reads_no_faster_than_its_calls_start() {
+        let (_, mut stream) = ClientStream::open(repeat(7)).await.unwrap();
+        let new_calls = stream.new_calls();
         let mut reads = || {
             let mut read = || {
                 let mut cx = Context::from_waker(Waker::noop());

@@ -13,21 +13,17 @@ use std::{
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
-use tonic::{
-    Code, Status,
-    metadata::MetadataValue,
-    service::interceptor::InterceptedService,
-    transport::{Channel, Endpoint},
-};
+use tonic::{Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel};
 use tower_service::Service;
 
 use super::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction},
     keep_alive::{IdleTimeout, PING_TIMEOUT},
-    limits::{CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX, STREAM_WINDOW_BYTES},
+    limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
     moved_members::MovedMembers,
 };
+use crate::http_limits::{self, Windows};
 use crate::{
     limits::PEER_VERSION,
     security::tls::{
@@ -161,13 +157,10 @@ async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Durat
     let ids = dialer.ids;
     let connector = Connector::new(url, dialer.tls.as_ref())?.with_source(dialer.source_address);
     let connector = connector.with_tcp_timeout(dialer.attempt_timeout / 4);
-    let channel = Endpoint::from(connector.uri())
+    let channel = http_limits::endpoint(connector.uri(), Windows::PEER)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_frame_size(FRAME_BYTES_MAX)
         .connect_with_connector(IdleTimeoutConnector { connector, idle_max: KEEP_ALIVE_INTERVAL + keep_alive_timeout })
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;

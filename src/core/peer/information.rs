@@ -5,9 +5,9 @@ use std::{net::IpAddr, pin::pin, sync::Arc, time::Duration};
 use http::{Request, StatusCode, header::HOST};
 use hyper_util::rt::TokioIo;
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
-use tonic::transport::Endpoint;
 
 use super::dial::causes;
+use crate::http_limits::{self, Windows};
 use crate::security::tls::{ClientTls, connect::Connector};
 
 /// Largest response that is accepted. A member takes a few hundred bytes in it.
@@ -41,7 +41,7 @@ pub(crate) async fn ask_cluster(
 }
 
 async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, String> {
-    let endpoint = Endpoint::from(connector.uri());
+    let endpoint = http_limits::endpoint(connector.uri(), Windows::PEER);
     let channel = endpoint.connect_with_connector(connector).await.map_err(|error| causes(&error))?;
     let mut client = PeerClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
     let answer = client.cluster_information(wire::ClusterQuery { member_id: member }).await;

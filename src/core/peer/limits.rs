@@ -69,21 +69,6 @@ pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) { Duration::f
 /// How long a cancelled attempt may take to release what it has stored.
 pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// HTTP/2 window of one stream. Large enough for 20 MB/s at 100 ms, and small enough that a slow
-/// line is not filled with outdated messages.
-pub(crate) const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// HTTP/2 window of one connection, larger than that of a stream so that one bulk stream does not
-/// block other calls.
-///
-/// There is a second reason for this size. The h2 library counts, for each unread frame below 256
-/// bytes, the bytes missing to 256. It closes the connection when the sum reaches half of this
-/// window. A stream full of 50-byte messages stays below that.
-pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 9 * STREAM_WINDOW_BYTES;
-/// HTTP/2 frame size. A large append would otherwise be split into hundreds of frames.
-pub(crate) const FRAME_BYTES_MAX: u32 = 256 * 1024;
-/// Concurrent calls on one connection. A link needs one stream; the others are for lease calls.
-pub(crate) const CONCURRENT_CALLS_MAX: u32 = 1024;
-
 /// Shortest timeout of one URL, from name lookup to the first response. That takes three round trips
 /// with TLS, and the TCP handshake may take a quarter of it. A longer election timeout replaces it.
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
@@ -128,7 +113,6 @@ pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// dropped.
 pub(crate) const WARNING_KEYS_MAX: usize = 64;
 
-const _: () = assert!(STREAM_WINDOW_BYTES / 50 * (256 - 50) <= CONNECTION_WINDOW_BYTES / 2);
 const _: () = assert!(REPLICATE_QUEUE_BYTES_MAX < MESSAGE_BYTES_MAX);
 const _: () = assert!(BATCH_BYTES_MAX + MESSAGE_BYTES_MAX < RECEIVE_BYTES_MAX);
 const _: () = assert!(SNAPSHOT_CANCEL_TIMEOUT.as_millis() < SNAPSHOT_STALL_TIMEOUT.as_millis());

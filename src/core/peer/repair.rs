@@ -8,7 +8,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, transport::Endpoint};
+use tonic::Status;
 
 use super::{
     dial::{Client, causes},
@@ -22,6 +22,7 @@ use super::{
         traits::SnapshotSource,
     },
 };
+use crate::http_limits::{self, Windows};
 use crate::{
     background::spawn_task,
     security::tls::{ClientTls, connect::Connector},
@@ -42,7 +43,9 @@ impl RepairClient {
         directories: Vec<wire::Directory>,
     ) -> Result<Self, String> {
         let connector = Connector::new(url, tls).map_err(|error| error.to_string())?.with_source(source);
-        let channel = Endpoint::from(connector.uri()).connect_timeout(ATTEMPT_TIMEOUT_MIN).connect_with_connector_lazy(connector);
+        let channel = http_limits::endpoint(connector.uri(), Windows::PEER)
+            .connect_timeout(ATTEMPT_TIMEOUT_MIN)
+            .connect_with_connector_lazy(connector);
         let client =
             PeerClient::with_interceptor(channel, Introduction::new(ids, member)).max_decoding_message_size(RECEIVE_BYTES_MAX);
         Ok(Self { client, directories })

@@ -24,7 +24,7 @@ use tokio::{
     time::Interval,
 };
 use tokio_stream::{Stream, wrappers::ReceiverStream};
-use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap, transport::Server};
+use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 use tracing::{debug, warn};
 
 use super::{
@@ -36,8 +36,8 @@ use super::{
     introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
     keep_alive::PING_TIMEOUT,
     limits::{
-        AcceptLimits, CONCURRENT_CALLS_MAX, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL_SERVER,
-        RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT, STREAM_WINDOW_BYTES,
+        AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT,
+        STOP_TIMEOUT,
     },
     link::Peer as LinkedPeer,
     message_type::{self, Route},
@@ -48,7 +48,7 @@ use super::{
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::{background::spawn_task, clock, limits::PEER_VERSION};
+use crate::{background::spawn_task, clock, http_limits, limits::PEER_VERSION};
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;
@@ -76,13 +76,8 @@ pub(crate) async fn serve(
     let service =
         PeerService { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
     let service = WithPages { grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX), inbound: pages_of };
-    let serving = Server::builder()
+    let serving = http_limits::peer_server()
         .accept_http1(true)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_frame_size(FRAME_BYTES_MAX)
-        .max_concurrent_streams(CONCURRENT_CALLS_MAX)
-        .http2_max_pending_accept_reset_streams(Some(CONCURRENT_CALLS_MAX as usize))
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL_SERVER))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
         .serve_with_incoming_shutdown(service, Incoming::new(listeners, limits)?, stopped(stopping));

@@ -9,7 +9,12 @@ use http::{Request, Response};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
 use serde_json::{Value, json};
-use tokio::{io::AsyncWriteExt, net::TcpStream, sync::mpsc, time::timeout};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    sync::mpsc,
+    time::timeout,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::{
     WebSocketStream, client_async,
@@ -18,7 +23,8 @@ use tokio_tungstenite::{
 
 use crate::common::{
     Cluster, DEADLINE,
-    http::{call, enable_users, post, send},
+    http::{call, enable_users, get, post, send},
+    put, wait_until,
 };
 
 /// Reads one chunk, which must be a line of JSON.
@@ -129,8 +135,17 @@ async fn websocket_carries_a_watch_with_a_token() {
     assert_eq!(next_message(&mut stranger).await["message"], "etcdserver: user name is empty");
 }
 
+/// Reads a frame of more than 64 KiB, which must be a whole message.
+async fn next_large_frame(socket: &mut WebSocketStream<TcpStream>) -> Value {
+    let stream = socket.get_mut();
+    assert_eq!(timeout(DEADLINE, stream.read_u16()).await.unwrap().unwrap(), 0x817f, "a final text frame with a long length");
+    let mut payload = vec![0; stream.read_u64().await.unwrap() as usize];
+    stream.read_exact(&mut payload).await.unwrap();
+    serde_json::from_slice(&payload).expect("JSON")
+}
+
 #[tokio::test]
-async fn large_responses_are_single_messages() {
+async fn large_responses_are_single_frames() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();
     let value = BASE64_STANDARD.encode(vec![b'v'; 50_000]);
@@ -140,11 +155,47 @@ async fn large_responses_are_single_messages() {
     let range = json!({"key": "YQ==", "range_end": "eg=="});
     let mut socket = open(&endpoint, "/v3/kv/range", &[]).await.unwrap();
     socket.send(Message::text(range.to_string())).await.unwrap();
-    let response = next_message(&mut socket).await;
+    let response = next_large_frame(&mut socket).await;
     assert_eq!((response["kvs"].as_array().unwrap().len(), &response["count"]), (3, &json!("3")));
     // In a transaction, the range is a single field.
     let (_, txn) = call(&endpoint, "/v3/kv/txn", &[], &json!({"success": [{"request_range": range}]})).await;
     assert_eq!(txn["responses"][0]["response_range"]["kvs"], response["kvs"]);
+
+    let mut watch = open(&endpoint, "/v3/watch", &[]).await.unwrap();
+    watch.send(Message::text(json!({"create_request": {"key": "YQ=="}}).to_string())).await.unwrap();
+    assert_eq!(next_message(&mut watch).await["result"]["created"], true);
+    // The value has line breaks, as from the tool `base64`.
+    let lines = format!("{}\n{}\n", &value[..76], &value[76..]);
+    assert_eq!(call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ==", "value": lines})).await.0, 200);
+    assert_eq!(next_large_frame(&mut watch).await["result"]["events"][0]["kv"]["value"], value);
+}
+
+#[tokio::test]
+async fn response_is_split_into_frames_if_memory_is_short() {
+    let cluster = Cluster::start(1, &["--max-unread-bytes=33554432"]).await;
+    let mut clients = cluster.clients().await;
+    for key in 0..9 {
+        put(&mut clients, format!("a{key}"), vec![7; 1 << 20]).await;
+    }
+    let mut socket = open(&cluster.members[0].endpoint(), "/v3/kv/range", &[]).await.unwrap();
+    socket.send(Message::text(r#"{"key":"YQ==","range_end":"Yg=="}"#)).await.unwrap();
+    let mut first = [0];
+    timeout(DEADLINE, socket.get_ref().peek(&mut first)).await.unwrap().unwrap();
+    assert_eq!(first, [1], "a text frame that is not final");
+    assert_eq!(next_message(&mut socket).await["kvs"].as_array().unwrap().len(), 9);
+}
+
+#[tokio::test]
+async fn websocket_answers_pings_and_counts_malformed_frames() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut socket = open(&endpoint, "/v3/watch", &[]).await.unwrap();
+    socket.send(Message::Ping("p".into())).await.unwrap();
+    assert_eq!(timeout(DEADLINE, socket.next()).await.unwrap().unwrap().unwrap(), Message::Pong("p".into()));
+    // A client must mask its frames.
+    socket.get_mut().write_all(b"\x81\x02{}").await.unwrap();
+    let line = "quorate_client_connections_closed_total{reason=\"protocol\"} 1\n";
+    wait_until(line, async || get(&endpoint, "/metrics").await.1.as_str().unwrap().contains(line)).await;
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@
 //!
 //! The last two exist only in [`secured`], which runs the same clients with a user over mutual TLS.
 
+mod authorities;
 mod over_http;
 mod secured;
 

@@ -1,9 +1,11 @@
-//! Tests with the programs of etcd 3.5.1: the server, `etcdctl` and `etcdutl`.
+//! Tests with the programs of etcd 3.5.1: the server, `etcdctl` and `etcdutl`. `requests` uses the
+//! newest etcd.
 
 mod commands;
 mod etcdctl;
 mod kubernetes;
 mod migration;
+mod requests;
 mod runbooks;
 mod settings;
 

@@ -15,10 +15,11 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_proto::etcdserverpb::StatusRequest;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Request, Status, transport::Endpoint};
+use tonic::{Code, Request, Status};
 
 use super::{Client, Connection, address::address, require_leader, root_cause};
 use crate::cmd::support::rpc_error;
+use quorate_core::http_limits::{self, Windows};
 use quorate_core::security::tls::connect::Connector;
 
 /// Time after which the next endpoint is tried in parallel.
@@ -31,12 +32,6 @@ const NO_LEADER: &str = "etcdserver: no leader";
 /// Least time between keep-alive pings, as in Go's gRPC clients. etcd closes connections that ping
 /// more often.
 const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
-/// Flow-control window of a stream: bytes of one response that may be unread.
-const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// Flow-control window of a connection. h2 counts each small unread frame as 256 bytes, and closes
-/// the connection when the excess reaches half of this window. The window is large, so that a watch
-/// with slow output stays below that.
-const CONNECTION_WINDOW_BYTES: u32 = 32 * STREAM_WINDOW_BYTES;
 
 impl Client {
     /// Returns an open connection after at most one attempt for each endpoint.
@@ -102,11 +97,9 @@ impl Client {
     async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
         self.debug(|| format!("dialing {endpoint}"));
         let connector = self.connector(endpoint)?;
-        let channel = Endpoint::from(connector.uri())
+        let channel = http_limits::endpoint(connector.uri(), Windows::CLIENT)
             .http2_keep_alive_interval(self.global.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.global.keepalive_timeout)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .connect_with_connector(connector)
             .await
             .map_err(|error| root_cause(&error))?;

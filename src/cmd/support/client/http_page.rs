@@ -6,9 +6,10 @@ use anyhow::{Context, anyhow};
 use http::{Request, Response, header::HOST};
 use http_body_util::{BodyExt, Limited};
 use hyper_util::rt::TokioIo;
-use tonic::{body::Body, transport::Endpoint};
+use tonic::body::Body;
 use tower_service::Service;
 
+use quorate_core::http_limits::{self, Windows};
 use quorate_core::security::tls::connect::Connector;
 
 /// Largest accepted page.
@@ -36,7 +37,7 @@ async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body
     // Our TLS handshake asks for HTTP/2. Without TLS we use HTTP/1, because etcd would treat any
     // HTTP/2 request as gRPC.
     if uri.scheme_str() == Some("https") {
-        let mut channel = Endpoint::from(uri).connect_with_connector(connector.clone()).await?;
+        let mut channel = http_limits::endpoint(uri, Windows::CLIENT).connect_with_connector(connector.clone()).await?;
         poll_fn(|context| channel.poll_ready(context)).await?;
         return Ok(channel.call(Request::get(path).body(Body::empty())?).await?);
     }

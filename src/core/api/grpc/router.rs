@@ -50,7 +50,7 @@ use crate::{
         reflection::ReflectionService,
         watch::WatchService,
     },
-    listener::{call_metrics::RequestBody, connection_info::ConnectionInfo},
+    listener::{call_metrics::RequestBody, connection_info::ConnectionInfo, gzip::take_gzip_header},
     security::audit::Change,
     server::{ServerHandle, Stage, WAIT_MAX},
 };
@@ -83,7 +83,10 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<RequestBody>) -> HttpFuture {
+    fn call(&mut self, mut request: Request<RequestBody>) -> HttpFuture {
+        if take_gzip_header(request.headers_mut()) {
+            request = request.map(|body| body.decompressed(self.server.limits.message_bytes_max()));
+        }
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
             let status = Status::from(ApiError::NotForLearner);

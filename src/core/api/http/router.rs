@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use http::{
-    Method, Request, Response, StatusCode,
+    Method, Request, Response, StatusCode, Uri,
     header::{ORIGIN, UPGRADE},
 };
 use hyper::body::Incoming;
@@ -21,6 +21,7 @@ use crate::{
     listener::{
         http::{Body, HttpHandler, HttpService, failure},
         origins::AllowedOrigins,
+        paths::{redirect_to_clean, unescaped_path},
     },
 };
 
@@ -41,11 +42,12 @@ impl HttpHandler for HttpRouter {
     async fn handle(self, request: Request<Incoming>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let keys = self.keys.filter(|_| KeysApi::serves(request.uri().path()));
+        let is_for_gateway = JsonGateway::serves(&unescaped_path(request.uri()));
         // Browsers send WebSockets and simple requests without a CORS preflight request.
         let is_allowed = if keys.is_some() {
             self.origins.allow_by_name(request.headers())
         } else {
-            let reaches_data = request.headers().contains_key(UPGRADE) || JsonGateway::serves(request.uri().path());
+            let reaches_data = request.headers().contains_key(UPGRADE) || is_for_gateway;
             !reaches_data || self.origins.allow(request.headers())
         };
         // A cached response of the keys API must not be readable by any web page.
@@ -58,11 +60,13 @@ impl HttpHandler for HttpRouter {
         } else if let Some(keys) = keys {
             // The future is large. It is boxed, so that it does not enlarge that of other requests.
             Box::pin(keys.answer(request)).await
-        } else if let Some(log_level) = self.log_level.filter(|_| request.uri().path() == LogLevelService::PATH) {
+        } else if let Some(redirect) = redirect_to_clean(request.uri(), Body::Left(Default::default())) {
+            redirect
+        } else if let Some(log_level) = self.log_level.filter(|_| unescaped_path(request.uri()) == LogLevelService::PATH) {
             log_level.answer(request).await
         } else {
             match self.gateway {
-                Some(gateway) if JsonGateway::serves(request.uri().path()) => gateway.answer(request).await,
+                Some(gateway) if is_for_gateway => gateway.answer(request).await,
                 _ => self.endpoints.answer(&request.map(drop)).await,
             }
         };
@@ -70,5 +74,10 @@ impl HttpHandler for HttpRouter {
             self.origins.add_headers(origin, response.headers_mut());
         }
         response
+    }
+
+    fn may_wait(uri: &Uri) -> bool {
+        let is_wait = KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
+        is_wait || JsonGateway::may_wait(&unescaped_path(uri))
     }
 }

@@ -35,6 +35,7 @@ use crate::{
         call_metrics::ResponseBody,
         connection_info::ConnectionInfo,
         http::{Body, JSON, complete, failure},
+        paths::unescaped_path,
         requests::call_grpc,
     },
     message_json::Style,
@@ -56,7 +57,7 @@ pub(crate) struct JsonGateway {
 pub(super) struct Inner {
     /// Locked only while a call is created.
     grpc: Mutex<GrpcRouter>,
-    metrics: Arc<Metrics>,
+    pub metrics: Arc<Metrics>,
     pub limits: ConnectionLimits,
     pub json_bytes_max: usize,
 }
@@ -74,7 +75,7 @@ impl JsonGateway {
         if let Some(refused) = self.refuse_common_name(&head.extensions) {
             return refused;
         }
-        let Some(route) = Route::find(head.uri.path()) else {
+        let Some(route) = Route::find(&unescaped_path(&head.uri)) else {
             return unary_error(&Status::not_found("Not Found"));
         };
         if head.method != Method::POST {

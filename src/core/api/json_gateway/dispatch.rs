@@ -4,7 +4,10 @@ use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
 
 use super::{calls::JsonGateway, openapi, routes, websocket};
-use crate::listener::http::{Body, JSON, complete};
+use crate::listener::{
+    http::{Body, JSON, complete},
+    paths::unescaped_path,
+};
 
 impl JsonGateway {
     /// Whether the JSON gateway answers requests for this path, at least with an error.
@@ -12,9 +15,15 @@ impl JsonGateway {
         path == openapi::PATH || routes::strip_version(path).is_some()
     }
 
+    /// Whether a call of this path may wait without a limit: a stream, a lock or an election.
+    pub(crate) fn may_wait(path: &str) -> bool {
+        let waits = |route: &routes::Route| route.method.returns_stream || path.ends_with("/lock") || path.ends_with("/campaign");
+        routes::Route::find(path).is_some_and(waits)
+    }
+
     pub(crate) async fn answer(self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
-        if head.uri.path() == openapi::PATH {
+        if unescaped_path(&head.uri) == openapi::PATH {
             return complete(StatusCode::OK, JSON, openapi::document());
         }
         if websocket::is_requested(&head.headers) { self.open_websocket(head) } else { self.answer_call(head, body).await }

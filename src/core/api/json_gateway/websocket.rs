@@ -4,10 +4,14 @@
 //! line of the response. Scripts cannot set the header `Authorization`, so the token may also come
 //! as the subprotocol (`new WebSocket(url, ["Bearer", token])`) or in the cookie `token`. Source:
 //! etcd 3.7, `server/embed/serve.go`.
+//!
+//! As in etcd, a message is one frame; some clients rely on that. The library only reads. It would
+//! copy each frame that it writes to a buffer that never shrinks.
 
 use std::{
     convert::Infallible,
     future::poll_fn,
+    io, mem,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -17,31 +21,36 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use futures_util::{
-    SinkExt, StreamExt,
-    stream::{SplitSink, SplitStream},
-};
+use futures_util::StreamExt;
 use http::{
-    HeaderMap, HeaderValue, Method, Request, Response, StatusCode,
-    header::{AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL, UPGRADE},
+    HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode,
+    header::{
+        AUTHORIZATION, CONNECTION, COOKIE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
+        SEC_WEBSOCKET_VERSION, UPGRADE,
+    },
     request::Parts,
 };
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
-use tokio::{sync::mpsc, time::timeout};
+use tokio::{
+    io::{AsyncWriteExt, Join, ReadHalf, Sink, WriteHalf},
+    sync::{Mutex, mpsc},
+    time::timeout,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
-        Message,
-        handshake::server::create_response_with_body,
+        Error, Message,
+        error::ProtocolError,
+        handshake::derive_accept_key,
         protocol::{
-            Role, WebSocketConfig,
+            Role,
             frame::{
-                Frame as SocketFrame,
-                coding::{Data, OpCode},
+                FrameHeader,
+                coding::{Control, Data, OpCode},
             },
         },
     },
@@ -49,32 +58,38 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::calls::JsonGateway;
-use crate::listener::{
-    body::BoxError,
-    connection_info::ConnectionInfo,
-    connections::ConnectionUsage,
-    http::{Body, failure},
-    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+use crate::{
+    http_limits,
+    listener::{
+        body::BoxError,
+        connection_info::ConnectionInfo,
+        connections::{ConnectionUsage, UnreadData},
+        http::{Body, failure},
+        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    },
 };
 
-type Socket = WebSocketStream<InspectReader<TokioIo<Upgraded>, CountBytes>>;
+type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
 type CountBytes = Box<dyn FnMut(&[u8]) + Send>;
+/// Locked while a frame is written.
+type Writer = Mutex<WriteHalf<TokioIo<Upgraded>>>;
 
-/// Longer messages are sent in several frames. The library's buffers grow to the largest frame and
-/// never shrink.
-const FRAME_BYTES_MAX: usize = 32 * 1024;
-/// Limit for frames that wait for the client, also answers to pings.
-const WRITE_BUFFER_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
-/// Initial size of the buffer for the messages of the client.
-const READ_BUFFER_BYTES: usize = 4 * 1024;
+/// A larger buffer for the messages of the client counts like an unread response.
+const FREE_BUFFER_BYTES: usize = 32 * 1024;
 /// Bytes of a small frame besides its payload.
 const FRAME_HEADER_BYTES: usize = 6;
-/// Time for the client to confirm that the WebSocket is closed.
+/// Time for the client to take the last frame.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
 /// Whether a request asks for a WebSocket.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
-    headers.get(UPGRADE).is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"))
+    lists(headers, CONNECTION, "upgrade") && lists(headers, UPGRADE, "websocket")
+}
+
+/// Whether a header has this word in its list.
+fn lists(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
+    let mut words = headers.get_all(name).into_iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+    words.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(word.as_bytes()))
 }
 
 impl JsonGateway {
@@ -84,12 +99,17 @@ impl JsonGateway {
         let (Some(upgrade), Some(connection)) = (head.extensions.remove::<OnUpgrade>(), connection) else {
             return failure(StatusCode::BAD_REQUEST, "WebSockets need HTTP/1.1");
         };
-        let request = Request::from_parts(head, ());
-        let mut response = match create_response_with_body(&request, || Body::Left(Default::default())) {
-            Ok(response) => response,
-            Err(error) => return failure(StatusCode::BAD_REQUEST, &error.to_string()),
+        let is_valid = head.method == Method::GET && lists(&head.headers, SEC_WEBSOCKET_VERSION, "13");
+        let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_valid) else {
+            return failure(StatusCode::BAD_REQUEST, "a WebSocket needs GET, a Sec-WebSocket-Key, and Sec-WebSocket-Version 13");
         };
-        let (mut head, ()) = request.into_parts();
+        let mut response = Response::builder()
+            .status(StatusCode::SWITCHING_PROTOCOLS)
+            .header(CONNECTION, "Upgrade")
+            .header(UPGRADE, "websocket")
+            .header(SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()))
+            .body(Body::Left(Default::default()))
+            .expect("the headers are valid");
         if let Some(protocol) = head.headers.get(SEC_WEBSOCKET_PROTOCOL)
             && protocol.as_bytes().starts_with(b"Bearer")
         {
@@ -99,38 +119,38 @@ impl JsonGateway {
             head.headers.insert(AUTHORIZATION, token);
         }
         head.method = Method::POST;
-        let usage = Arc::clone(&connection.usage);
+        let (usage, remote) = (Arc::clone(&connection.usage), Arc::clone(&connection.address));
         connection.after_upgrade.set(async move {
             if let (Ok(upgraded), Some(_call)) = (upgrade.await, usage.begin_call())
-                && let Err(error) = self.serve_websocket(upgraded, head, &usage).await
+                && let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await
             {
-                tracing::debug!(%error, "a WebSocket broke");
+                match error.downcast_ref() {
+                    None | Some(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)) => {
+                        tracing::debug!(%error, "a WebSocket broke");
+                    }
+                    Some(error) => self.inner.limits.report_violation(&self.inner.metrics, &remote, &error.to_string()),
+                }
             }
         });
         response
     }
 
     async fn serve_websocket(self, upgraded: Upgraded, head: Parts, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
-        let bytes_max = Some(self.inner.json_bytes_max);
-        let config = WebSocketConfig::default()
-            .max_message_size(bytes_max)
-            .max_frame_size(bytes_max)
-            .read_buffer_size(READ_BUFFER_BYTES)
-            .write_buffer_size(0)
-            .max_write_buffer_size(WRITE_BUFFER_BYTES_MAX);
         let received = Arc::<AtomicUsize>::default();
         let counter = Arc::clone(&received);
         let count: CountBytes = Box::new(move |data| _ = counter.fetch_add(data.len(), Ordering::Relaxed));
-        let connection = InspectReader::new(TokioIo::new(upgraded), count);
-        let socket = Socket::from_raw_socket(connection, Role::Server, Some(config)).await;
-        let (mut sink, source) = socket.split();
+        let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
+        let (reader, writer) = (tokio::io::join(InspectReader::new(reader, count), tokio::io::sink()), Mutex::new(writer));
+        let source = Reader::from_raw_socket(reader, Role::Server, Some(http_limits::websocket(self.inner.json_bytes_max))).await;
+        let send_control =
+            async |kind, payload| send(&writer, OpCode::Control(kind), true, vec![usage.count_unread(payload)]).await;
         let unfinished = Arc::clone(&self.inner.limits.unfinished);
         let mut messages = Messages { source, received, unfinished, waiting: None };
         let (requests, body) = mpsc::channel(1);
         let body = StreamBody::new(ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data))));
         let read = async {
-            // The buffer keeps the size of the largest message. It counts like an unread response.
-            let (mut buffer_bytes, mut _buffer) = (FRAME_BYTES_MAX, None);
+            // The buffer keeps the size of the largest message.
+            let (mut buffer_bytes, mut _buffer) = (FREE_BUFFER_BYTES, None);
             // Also reads when the call needs no more requests: to answer pings, and to notice the
             // end.
             while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
@@ -138,30 +158,37 @@ impl JsonGateway {
                     buffer_bytes = message.len();
                     _buffer = Some(usage.charge(buffer_bytes));
                 }
-                if message.is_text() || message.is_binary() {
+                match message {
                     // The receiver is gone if the call needs no more requests.
-                    let _ = requests.send(message.into_data()).await;
+                    Message::Text(_) | Message::Binary(_) => _ = requests.send(message.into_data()).await,
+                    Message::Ping(payload) => send_control(Control::Pong, payload).await?,
+                    Message::Close(reason) => {
+                        let code = reason.map(|reason| u16::from(reason.code).to_be_bytes().to_vec());
+                        return Ok(code.unwrap_or_default().into());
+                    }
+                    Message::Pong(_) | Message::Frame(_) => {}
                 }
             }
-            Ok(())
+            Ok(Bytes::new())
         };
         let write = async {
             let response = self.answer_call(head, body).await;
-            send_lines(response.into_body(), &mut sink, usage).await
+            send_lines(response.into_body(), &writer, usage).await
+        };
+        // Each side writes the last frame itself, because the other one may be within a frame.
+        let close = async |ended: Result<Bytes, BoxError>| {
+            Ok(timeout(CLOSE_WITHIN, send_control(Control::Close, ended?)).await.unwrap_or(Ok(()))?)
         };
         tokio::select! {
-            ended = read => ended,
-            ended = write => {
-                ended?;
-                Ok(timeout(CLOSE_WITHIN, sink.close()).await.unwrap_or(Ok(()))?)
-            }
+            ended = async { close(read.await).await } => ended,
+            ended = async { close(write.await.map(|()| Bytes::new())).await } => ended,
         }
     }
 }
 
 /// The messages of the client. For unfinished ones, the same limits apply as for all requests.
 struct Messages {
-    source: SplitStream<Socket>,
+    source: Reader,
     /// Bytes that have arrived since the last complete message.
     received: Arc<AtomicUsize>,
     unfinished: Arc<UnfinishedRequests>,
@@ -191,51 +218,39 @@ impl Messages {
     }
 }
 
-/// Sends each line of a response as a message, and the pieces of a long line as separate frames. The
-/// last line may have no line break.
-async fn send_lines(mut body: Body, sink: &mut SplitSink<Socket, Message>, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
-    let mut kind = Data::Text;
-    // The newest piece, if its line may continue.
-    let mut held: Option<Bytes> = None;
+/// Sends each line of a response as a message. The last line may have no line break.
+///
+/// A line of a stream comes in one piece, and is always one frame. A large unary response comes in
+/// many. They are collected for one frame, unless memory for responses runs short.
+async fn send_lines(mut body: Body, writer: &Writer, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
+    let (mut kind, mut pieces) = (Data::Text, Vec::new());
     while let Some(frame) = body.frame().await {
         let Ok(mut data) = frame?.into_data() else { continue };
-        if let Some(piece) = held.take() {
-            send(piece, kind, false, sink, usage).await?;
-            kind = Data::Continue;
+        if !pieces.is_empty() && usage.is_memory_short() {
+            send(writer, OpCode::Data(mem::replace(&mut kind, Data::Continue)), false, mem::take(&mut pieces)).await?;
         }
-        if data.ends_with(b"\n") {
-            data.truncate(data.len() - 1);
-            send(data, kind, true, sink, usage).await?;
-            kind = Data::Text;
-        } else {
-            held = Some(data);
+        let is_last = data.ends_with(b"\n");
+        data.truncate(data.len() - usize::from(is_last));
+        pieces.push(usage.count_unread(data));
+        if is_last {
+            send(writer, OpCode::Data(mem::replace(&mut kind, Data::Text)), true, mem::take(&mut pieces)).await?;
         }
     }
-    match held {
-        Some(piece) => send(piece, kind, true, sink, usage).await,
-        None => Ok(()),
+    if !pieces.is_empty() {
+        send(writer, OpCode::Data(kind), true, pieces).await?;
     }
+    Ok(())
 }
 
-/// Sends a piece of a message. It counts as unread until it is written to the connection.
-async fn send(
-    mut data: Bytes,
-    mut kind: Data,
-    is_last: bool,
-    sink: &mut SplitSink<Socket, Message>,
-    usage: &Arc<ConnectionUsage>,
-) -> Result<(), BoxError> {
-    let mut unread = usage.count_unread(data.clone());
-    loop {
-        let bytes = data.len().min(FRAME_BYTES_MAX);
-        let frame = SocketFrame::message(data.split_to(bytes), OpCode::Data(kind), is_last && data.is_empty());
-        sink.send(Message::Frame(frame)).await?;
-        unread.advance(bytes);
-        if data.is_empty() {
-            return Ok(());
-        }
-        kind = Data::Continue;
+/// Writes one frame. Each piece counts as unread until it is written to the connection.
+async fn send(writer: &Writer, opcode: OpCode, is_final: bool, pieces: Vec<UnreadData>) -> io::Result<()> {
+    let (mut header, bytes) = (Vec::new(), pieces.iter().map(Buf::remaining).sum::<usize>());
+    FrameHeader { is_final, opcode, ..FrameHeader::default() }.format(bytes as u64, &mut header).map_err(io::Error::other)?;
+    let (mut header, mut writer) = (Bytes::from(header), writer.lock().await);
+    for piece in pieces {
+        writer.write_all_buf(&mut mem::take(&mut header).chain(piece)).await?;
     }
+    writer.flush().await
 }
 
 /// The token that a script has passed, as a value of `Authorization`.

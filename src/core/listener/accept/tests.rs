@@ -4,7 +4,11 @@ use std::{future::poll_fn, net::SocketAddr, path::PathBuf};
 
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use tokio::{io::AsyncWriteExt, net::TcpStream, task::JoinHandle};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    task::JoinHandle,
+};
 use tonic::transport::Channel;
 use tonic_health::{
     ServingStatus,
@@ -19,6 +23,7 @@ use super::*;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::{
+        authority::PREFACE,
         call_metrics,
         http::{AlarmKind, Body as HttpBody, FactFuture, HealthFacts, HttpService, known},
     },
@@ -279,19 +284,6 @@ async fn stale_unix_socket_is_replaced_and_live_one_refused() {
     std::fs::write(&file, "mine").unwrap();
     assert!(matches!(bind(&file), Err(ListenError::NotASocket { .. })));
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
-}
-
-#[tokio::test]
-async fn protocol_detection_reads_no_more_than_needed() {
-    let detected = async |mut bytes: &[u8]| detect_protocol(&mut bytes).await.unwrap().map(|(protocol, _)| protocol);
-    assert_eq!(detected(PREFACE).await, Some(Protocol::Http2));
-    assert_eq!(detected(b"P").await, Some(Protocol::Http1), "it ended before it was clear");
-    assert_eq!(detected(b"POST /v3/kv/put HTTP/1.1\r\n").await, Some(Protocol::Http1));
-    assert_eq!(detected(b"").await, None);
-    // It does not wait for more if the first byte already differs.
-    let (mut client, mut server) = tokio::io::duplex(64);
-    client.write_all(b"G").await.unwrap();
-    assert_eq!(detect_protocol(&mut server).await.unwrap().unwrap().0, Protocol::Http1);
 }
 
 #[tokio::test]

@@ -106,7 +106,7 @@ metrics! {
     election_timeout: Gauge("quorate_election_timeout_seconds"), "The setting --election-timeout";
     disk_available: IntGauge("quorate_disk_available_bytes"), "Free space on the disk of the data or of the log, whichever is less; -1 if unknown";
     tls_expiry: IntGaugeVec("quorate_tls_expiry_timestamp_seconds", ["port", "kind", "file"]), "When a TLS file expires, in seconds since 1970: the earliest expiry of its certificates or lists";
-    connections_closed: IntCounterVec("quorate_client_connections_closed_total", ["reason"]), "Connections that the server closed to free space for others";
+    connections_closed: IntCounterVec("quorate_client_connections_closed_total", ["reason"]), "Connections that the server closed to free space for others, or for a violation of the protocol";
     writes_waiting: IntGauge("quorate_writes_waiting"), "Writes that wait for capacity";
     writes_refused: IntCounter("quorate_writes_refused_total"), "Writes that were refused because the member is overloaded";
 

@@ -20,13 +20,14 @@ use tonic::{
     Code, Request, Status,
     metadata::{Ascii, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
-    transport::{Channel, Endpoint},
+    transport::Channel,
 };
 
 use super::{
     error::DiscoveryError,
     registry::{self, Registration},
 };
+use crate::http_limits::{self, Windows};
 use crate::{
     clock,
     config::{InitialMember, ServiceDiscovery},
@@ -303,7 +304,7 @@ impl Service<'_> {
         let url = &self.from.endpoints[self.next % self.from.endpoints.len()];
         let failed = |reason: String| format!("{url}: {reason}");
         let connector = Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;
-        let endpoint = Endpoint::from(connector.uri())
+        let endpoint = http_limits::endpoint(connector.uri(), Windows::CLIENT)
             .http2_keep_alive_interval(self.from.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.from.keepalive_timeout);
         let limit = self.from.dial_timeout;

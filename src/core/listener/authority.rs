@@ -1,4 +1,4 @@
-//! What the client port and the gRPC proxy share to serve every HTTP/2 client that etcd serves.
+//! Replaces an `:authority` of HTTP/2 that the library would refuse.
 //!
 //! etcd ignores the field `:authority`, and real clients fill it with lists of addresses or paths of
 //! sockets. The `h2` library resets such calls, and has no setting for it. So [`AnyAuthority`] decodes
@@ -9,7 +9,7 @@
 //!   `invalid`. Headers are compressed with a shared table, so none can be left as they are.
 
 use std::{
-    io::{self, IoSlice},
+    io,
     pin::{Pin, pin},
     task::{Context, Poll, Waker, ready},
 };
@@ -23,36 +23,54 @@ use h2::{
 use http::{Method, Uri, uri::Authority};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
+use crate::http_limits::HEADER_BYTES_MAX;
+
 /// The first bytes of an HTTP/2 connection.
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Limit for the header fields of a request.
-pub(super) const HEADER_BYTES_MAX: u32 = 64 * 1024;
-/// Calls that a client may cancel before the server has begun them; then its connection is closed.
-/// With the library's 20, a short pause of the server was enough for that.
-pub const CANCELLED_CALLS_MAX: usize = 10_000;
 /// Bytes that are read at a time while frames are examined.
 const READ_BYTES: usize = 8 * 1024;
 
-/// A client's connection in which each request has an authority that `h2` accepts. HTTP/1 passes unchanged.
-pub struct AnyAuthority<IO> {
-    io: IO,
+/// Reads a client's connection, so that each request has an authority that `h2` accepts.
+pub(super) struct AnyAuthority {
     /// `None` as soon as it is known that nothing needs to change.
     rewriter: Option<Box<Rewriter>>,
     /// Bytes for the server.
     output: BytesMut,
 }
 
-impl<IO> AnyAuthority<IO> {
-    /// Wraps a connection from which nothing was read yet.
-    pub fn new(io: IO) -> Self {
-        Self { io, rewriter: Some(Box::default()), output: BytesMut::new() }
+impl AnyAuthority {
+    /// `first` is what was read so far. Unless that is [`PREFACE`], all bytes pass unchanged.
+    pub(super) fn new(first: &[u8]) -> Self {
+        Self { rewriter: (first == PREFACE).then(Box::default), output: first.into() }
+    }
+
+    pub(super) fn poll_read(
+        &mut self,
+        io: &mut (impl AsyncRead + Unpin),
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        while self.output.is_empty() {
+            let Some(rewriter) = &mut self.rewriter else { return Pin::new(io).poll_read(cx, buffer) };
+            if !rewriter.run(&mut self.output)? {
+                self.output.extend_from_slice(&rewriter.block);
+                self.output.extend_from_slice(&rewriter.input);
+                self.rewriter = None;
+            } else if self.output.is_empty() {
+                rewriter.input.reserve(READ_BYTES);
+                if ready!(pin!(io.read_buf(&mut rewriter.input)).poll(cx))? == 0 {
+                    break;
+                }
+            }
+        }
+        take(&mut self.output, buffer);
+        Poll::Ready(Ok(()))
     }
 }
 
 #[derive(Default)]
 struct Rewriter {
     input: BytesMut,
-    has_preface: bool,
     /// The frames of the headers that are being received.
     block: BytesMut,
     /// Created for the first headers, so that a connection without requests needs no buffers.
@@ -62,16 +80,13 @@ struct Rewriter {
 }
 
 impl Rewriter {
-    /// Moves the complete frames of the input to `output`. Returns false if the rest can pass unchanged.
+    /// Moves complete frames of the input to `output`. Returns false if the rest can pass unchanged.
+    ///
+    /// It stops after [`READ_BYTES`], because decoded headers may be thousands of times larger.
     fn run(&mut self, output: &mut BytesMut) -> io::Result<bool> {
-        if !self.has_preface {
-            if !self.input.starts_with(PREFACE) {
-                return Ok(PREFACE.starts_with(&self.input));
-            }
-            output.extend_from_slice(&self.input.split_to(PREFACE.len()));
-            self.has_preface = true;
-        }
-        while let Some(&[high, middle, low, kind, ..]) = self.input.first_chunk::<HEADER_LEN>() {
+        while output.len() < READ_BYTES
+            && let Some(&[high, middle, low, kind, ..]) = self.input.first_chunk::<HEADER_LEN>()
+        {
             let length = u32::from_be_bytes([0, high, middle, low]);
             if length > DEFAULT_MAX_FRAME_SIZE {
                 return self.give_up();
@@ -136,48 +151,6 @@ impl Rewriter {
     }
 }
 
-impl<IO: AsyncRead + Unpin> AsyncRead for AnyAuthority<IO> {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { io, rewriter: slot, output } = &mut *self;
-        while output.is_empty() {
-            let Some(rewriter) = slot else { return Pin::new(io).poll_read(cx, buffer) };
-            rewriter.input.reserve(READ_BYTES);
-            if ready!(pin!(io.read_buf(&mut rewriter.input)).poll(cx))? == 0 {
-                return Poll::Ready(Ok(()));
-            }
-            if !rewriter.run(output)? {
-                output.extend_from_slice(&rewriter.block);
-                output.extend_from_slice(&rewriter.input);
-                *slot = None;
-            }
-        }
-        take(output, buffer);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl<IO: AsyncWrite + Unpin> AsyncWrite for AnyAuthority<IO> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(cx, data)
-    }
-
-    fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, data)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
-    }
-}
-
 /// Moves as many bytes as fit. An emptied buffer is freed.
 fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
     let length = bytes.len().min(buffer.remaining());
@@ -225,6 +198,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+    use crate::listener::socket::ClientStream;
 
     const END_STREAM: u8 = 1;
     const END_HEADERS: u8 = 4;
@@ -250,7 +224,9 @@ mod tests {
     /// Returns what the server gets if the bytes arrive in two parts.
     fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
         let (mut read, parts) = (Vec::new(), AsyncReadExt::chain(&bytes[..split], &bytes[split..]));
-        AnyAuthority::new(parts).read_to_end(&mut read).now_or_never().unwrap().map(|_| read)
+        let (_, mut stream) = ClientStream::open(parts).now_or_never().unwrap()?;
+        // The stream pauses after some reads, to let other tasks run.
+        std::iter::repeat_with(|| stream.read_to_end(&mut read).now_or_never()).flatten().next().unwrap().map(|_| read)
     }
 
     #[test]
@@ -277,6 +253,17 @@ mod tests {
                 assert_eq!(frames.collect::<Vec<_>>(), ["other", "false invalid", "body", "true invalid"]);
             }
         }
+    }
+
+    #[test]
+    fn expanded_headers_are_not_buffered_in_advance() {
+        // A field of 4,000 bytes enters the table. Each of the other requests repeats it 10 times.
+        let field = [&b"\x82\x86\x84\x01\x03a%b\x40\x01x\x7f\xa1\x1e"[..], &[b'v'; 4000]].concat();
+        let mut bytes = frame(Kind::Headers, END_HEADERS, 1, &field);
+        bytes.extend((1..200).flat_map(|at| frame(Kind::Headers, END_HEADERS, 2 * at + 1, &[0xbe; 10])));
+        let (mut rewriter, mut output) = (Rewriter { input: bytes[..].into(), ..Rewriter::default() }, BytesMut::new());
+        assert!(rewriter.run(&mut output).unwrap());
+        assert!((READ_BYTES..100_000).contains(&output.len()), "{}", output.len());
     }
 
     #[test]

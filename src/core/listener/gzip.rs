@@ -1,0 +1,111 @@
+//! Compression with gzip, where etcd has it: for `/metrics`, and in the requests of gRPC.
+//!
+//! gRPC responses are never compressed. The protocol leaves that choice to the server.
+
+use std::{
+    io::{Read, Write},
+    pin::Pin,
+    task::{Context, Poll, ready},
+};
+
+use bytes::{Buf, Bytes, BytesMut};
+use flate2::{Compression, bufread::MultiGzDecoder, write::GzEncoder};
+use http::{
+    HeaderMap, HeaderValue,
+    header::{ACCEPT_ENCODING, CONTENT_ENCODING},
+};
+use http_body::{Body, Frame};
+use tonic::Status;
+
+use super::body::BoxError;
+
+/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
+const PREFIX_BYTES: usize = 5;
+
+/// Compresses a page if the request prefers that, and notes it in the headers of the response.
+pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) -> Bytes {
+    let weight = |name: &str| {
+        let values = request.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
+        values.flat_map(|value| value.split(',')).find_map(|entry| {
+            let (coding, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
+            (coding.trim() == name).then(|| weight.trim().strip_prefix("q=")?.parse::<f32>().ok())?
+        })
+    };
+    // With equal weights etcd does not compress.
+    if weight("gzip").unwrap_or(0.0) <= weight("identity").or_else(|| weight("*")).unwrap_or(0.0) {
+        return page.into();
+    }
+    response.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(page.as_bytes()).and_then(|()| encoder.finish()).expect("memory takes every write").into()
+}
+
+/// The body of a gRPC request, with its messages decompressed one at a time.
+pub struct Decompressed<B> {
+    body: B,
+    buffer: BytesMut,
+    /// Limit for a message, before and after it is decompressed.
+    bytes_max: usize,
+}
+
+/// Removes the header that announces messages in gzip. Returns whether it was there.
+pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
+    headers.get("grpc-encoding").is_some_and(|name| name == "gzip") && headers.remove("grpc-encoding").is_some()
+}
+
+impl<B> Decompressed<B> {
+    pub fn new(body: B, bytes_max: usize) -> Self {
+        Self { body, buffer: BytesMut::new(), bytes_max }
+    }
+
+    /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for Go.
+    fn take_message(&mut self) -> Result<Option<Bytes>, Status> {
+        let Some(&[flag, ref length @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+        let (length, max) = (u32::from_be_bytes(*length) as usize, self.bytes_max);
+        if length > max {
+            return Err(Status::resource_exhausted(format!("grpc: received message larger than max ({length} vs. {max})")));
+        }
+        if self.buffer.len() < PREFIX_BYTES + length {
+            return Ok(None);
+        }
+        let mut message = self.buffer.split_to(PREFIX_BYTES + length).freeze();
+        if self.buffer.is_empty() {
+            // An empty buffer would keep the memory of the message.
+            self.buffer = BytesMut::new();
+        }
+        if flag != 1 {
+            return Ok(Some(message));
+        }
+        message.advance(PREFIX_BYTES);
+        let mut plain = vec![0; PREFIX_BYTES];
+        let read = MultiGzDecoder::new(&*message).take((max as u64).saturating_add(1)).read_to_end(&mut plain);
+        let length = read.map_err(|error| Status::internal(format!("grpc: failed to read decompressed data: {error}")))?;
+        if length > max {
+            return Err(Status::resource_exhausted(format!("grpc: received message after decompression larger than max {max}")));
+        }
+        plain[1..PREFIX_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
+        Ok(Some(plain.into()))
+    }
+}
+
+impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed<B> {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        loop {
+            // Many small messages may take long, so other tasks run in between.
+            let turn = ready!(tokio::task::coop::poll_proceed(cx));
+            if let Some(message) = self.take_message()? {
+                turn.made_progress();
+                return Poll::Ready(Some(Ok(Frame::data(message))));
+            }
+            match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
+                Some(Ok(frame)) => self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default()),
+                Some(Err(error)) => return Poll::Ready(Some(Err(Status::from_error(error.into())))),
+                None if self.buffer.is_empty() => return Poll::Ready(None),
+                None => return Poll::Ready(Some(Err(Status::internal("unexpected EOF")))),
+            }
+        }
+    }
+}
