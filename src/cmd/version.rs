@@ -1,9 +1,8 @@
 //! `version`: prints the version of the program and of the API.
 
 use super::support::{args::unused_args::UnusedArgs, context::Context, error::CliError, output, personality::Personality};
+use quorate_core::limits::SERVER_VERSION as ETCD_VERSION;
 
-/// The version of etcd with the same API.
-const ETCD_VERSION: &str = "3.7.1";
 const API_VERSION: &str = "3.7";
 
 /// Print the version

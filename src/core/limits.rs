@@ -74,10 +74,10 @@ pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
 pub(crate) const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
-pub const SERVER_VERSION: &str = "3.7.1";
+pub const SERVER_VERSION: &str = "3.7.5";
 /// The version that members report to each other. Its suffix is the newest format of the replicated
-/// state that the build knows.
-pub const PEER_VERSION: &str = "3.7.1+3";
+/// state that the build knows. Members compare only that suffix and the first two numbers.
+pub const PEER_VERSION: &str = "3.7.5+3";
 pub(crate) use quorate_state::membership::CLUSTER_VERSION;
 
 const _: () = assert!(quorate_state::membership::FORMAT == 3, "PEER_VERSION ends with the format");

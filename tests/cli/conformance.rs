@@ -1,4 +1,4 @@
-//! Conformance with etcd 3.7.1: the same requests must get the same responses, including error
+//! Conformance with etcd 3.7.5: the same requests must get the same responses, including error
 //! texts and hashes.
 //!
 //! - **Recordings.** A recording is named after its mode and the seed of its requests. The test

@@ -1,7 +1,7 @@
-//! Conformance with etcdctl 3.7.1: recorded command lines must give the same output with this
+//! Conformance with etcdctl 3.7.5: recorded command lines must give the same output with this
 //! binary.
 //!
-//! Each line of `data/cli/etcdctl-3.7.1.jsonl` is one command line with its expected standard
+//! Each line of `data/cli/etcdctl-3.7.5.jsonl` is one command line with its expected standard
 //! output, its exit code, and whether it writes to standard error. All run in order against one new
 //! server. In a command line, ` <<< text` is standard input and `$L1` is the first granted lease.
 //!
@@ -23,7 +23,7 @@ use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 
 use crate::common::{Cluster, DEADLINE};
 
-const RECORDING: &str = include_str!("data/cli/etcdctl-3.7.1.jsonl");
+const RECORDING: &str = include_str!("data/cli/etcdctl-3.7.5.jsonl");
 
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 struct Case {

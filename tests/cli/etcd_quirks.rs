@@ -1,4 +1,4 @@
-//! Surprising responses of etcd 3.7.1, found by conformance runs with other seeds than the recorded
+//! Surprising responses of etcd 3.7.5, found by conformance runs with other seeds than the recorded
 //! ones.
 
 use quorate_proto::etcdserverpb::{

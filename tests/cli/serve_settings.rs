@@ -184,7 +184,7 @@ fn version_is_four_lines() {
     let exit = serve(&["--version"], &[]);
     assert_eq!((exit.code, exit.stderr.as_str()), (Some(0), ""));
     let lines: Vec<&str> = exit.stdout.lines().collect();
-    assert_eq!(lines[0], "etcd Version: 3.7.1");
+    assert_eq!(lines[0], "etcd Version: 3.7.5");
     assert!(lines[1].starts_with("Git SHA: "));
     assert!(lines[2].starts_with("Go Version: "));
     assert!(lines[3].starts_with("Go OS/Arch: linux/"));

@@ -143,13 +143,13 @@ fn http_endpoints_answer_when_ready() {
     let server = Server::ready(dir.path(), &["--metrics=extensive"]);
     let (status, body) = http(&server, "/version");
     assert_eq!(status, 200);
-    assert!(body.starts_with(r#"{"etcdserver":"3.7.1","etcdcluster":"#), "{body}");
+    assert!(body.starts_with(r#"{"etcdserver":"3.7.5","etcdcluster":"#), "{body}");
     assert_eq!(http(&server, "/health"), (200, r#"{"health":"true","reason":""}"#.to_owned()));
     assert_eq!(http(&server, "/livez"), (200, "ok\n".to_owned()));
     assert_eq!(http(&server, "/readyz"), (200, "ok\n".to_owned()));
     assert_eq!(http(&server, "/nosuch").0, 404);
     // The leader sets the cluster version shortly after the start.
-    let decided = r#"{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"#;
+    let decided = r#"{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"#;
     let deadline = Instant::now() + DEADLINE;
     while http(&server, "/version").1 != decided {
         assert!(Instant::now() < deadline, "the cluster has no version");
@@ -157,7 +157,7 @@ fn http_endpoints_answer_when_ready() {
     }
     let (_, metrics) = http(&server, "/metrics");
     for line in [
-        "etcd_server_version{server_version=\"3.7.1\"} 1",
+        "etcd_server_version{server_version=\"3.7.5\"} 1",
         "etcd_server_has_leader 1",
         "etcd_server_is_leader 1",
         "etcd_cluster_version{cluster_version=\"3.7\"} 1",

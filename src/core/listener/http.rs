@@ -365,10 +365,10 @@ mod tests {
     #[tokio::test]
     async fn version_is_not_decided_before_the_cluster_decides() {
         let (status, headers, body) = ask(&service(Facts::default()), Method::GET, "/version").await;
-        assert_eq!((status, body.as_str()), (200, r#"{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"#));
+        assert_eq!((status, body.as_str()), (200, r#"{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"#));
         assert_eq!(headers[CONTENT_TYPE], "application/json");
         let undecided = Facts { undecided: true, ..Facts::default() };
-        let body = r#"{"etcdserver":"3.7.1","etcdcluster":"not_decided","storage":"unknown"}"#;
+        let body = r#"{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}"#;
         assert_eq!(get(undecided, "/version").await, (200, body.to_owned()));
     }
 

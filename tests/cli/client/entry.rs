@@ -16,7 +16,7 @@ async fn binary_name_selects_the_program() {
     let dir = tempfile::tempdir().expect("a temporary directory can be made");
     let link = dir.path().join("etcdctl");
     symlink(QUORATE, &link).expect("a link can be made");
-    let etcdctl = "etcdctl version: 3.7.1\nAPI version: 3.7\n";
+    let etcdctl = "etcdctl version: 3.7.5\nAPI version: 3.7\n";
     assert_eq!(stdout(Command::new(&link).arg("version")).await, etcdctl);
     assert_eq!(stdout(Command::new(QUORATE).args(["etcdctl", "version"])).await, etcdctl);
     assert!(stdout(Command::new(QUORATE).arg("version")).await.starts_with("quorate version: "));

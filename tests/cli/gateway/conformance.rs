@@ -1,5 +1,5 @@
-//! Each line of `data/gateway/etcd-3.7.1.jsonl` is a request with the status, content type and body
-//! that etcd 3.7.1 returned. All are sent in order to one new server.
+//! Each line of `data/gateway/etcd-3.7.5.jsonl` is a request with the status, content type and body
+//! that etcd 3.7.5 returned. All are sent in order to one new server.
 //!
 //! Ids, terms, sizes, ports and tokens differ between runs. They are replaced by placeholders.
 
@@ -19,7 +19,7 @@ use crate::common::{
     wait_until,
 };
 
-const RECORDING: &str = include_str!("../data/gateway/etcd-3.7.1.jsonl");
+const RECORDING: &str = include_str!("../data/gateway/etcd-3.7.5.jsonl");
 /// Time in which a stream without responses must stay silent.
 const SILENT_FOR: Duration = Duration::from_millis(300);
 

@@ -2,7 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `conformance` | recorded answers of etcd 3.7.1 to 130 requests |
+//! | `conformance` | recorded answers of etcd 3.7.5 to 130 requests |
 //! | `streams` | watches and lease renewals over HTTP and WebSockets |
 //! | `access` | tokens, certificates, web origins and host names |
 //! | `bad_input` | malformed, endless and unfinished requests |

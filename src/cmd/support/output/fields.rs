@@ -247,7 +247,6 @@ impl Writer<'_> {
         self.field("Leader", status.leader)?;
         self.field("IsLearner", status.is_learner)?;
         self.field("RaftIndex", status.raft_index)?;
-        self.field("RaftTerm", status.raft_term)?;
         self.field("RaftAppliedIndex", status.raft_applied_index)?;
         self.field("Errors", format_args!("[{}]", status.errors.join(" ")))?;
         self.text("Endpoint", endpoint.as_bytes())?;

@@ -135,7 +135,7 @@ async fn malformed_connections_do_not_disturb_grpc_and_http() {
     let half = raw(running.address, b"GET /version HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
     let text = String::from_utf8(half).unwrap();
     assert!(text.starts_with("HTTP/1.1 200 OK\r\n"), "{text}");
-    assert!(text.ends_with(r#"{"etcdserver":"3.7.1","etcdcluster":"not_decided","storage":"unknown"}"#), "{text}");
+    assert!(text.ends_with(r#"{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}"#), "{text}");
 
     assert_eq!(client.check(ask()).await.unwrap().into_inner().status, 1, "the same connection still works");
     let method = running.metrics.grpc.find("/grpc.health.v1.Health/Check").unwrap();

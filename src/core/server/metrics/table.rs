@@ -302,7 +302,7 @@ mod tests {
             "# TYPE etcd_mvcc_put_total counter",
             "# TYPE etcd_server_proposals_committed_total gauge",
             "etcd_server_id{server_id=\"8e9e05c52164694d\"} 1",
-            "etcd_server_version{server_version=\"3.7.1\"} 1",
+            "etcd_server_version{server_version=\"3.7.5\"} 1",
             "etcd_cluster_version{cluster_version=\"3.7\"} 1",
             "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.002\"} 0",
             "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.004\"} 1",
