@@ -1,6 +1,6 @@
 //! Decides for each gRPC method how it is forwarded.
 
-use std::{future::ready, sync::Arc, time::Instant};
+use std::{sync::Arc, time::Instant};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
@@ -15,7 +15,7 @@ use tonic::{
 use super::{
     kv,
     proxy::Proxy,
-    registry,
+    registry, renewals,
     upstream::{for_client, only_message},
     watch,
     wire::{Call, Responses},
@@ -75,7 +75,7 @@ async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) ->
     }
     let responses = match call.method() {
         "Watch" => return Ok(watch::serve(Arc::clone(proxy), call.clone(), requests)),
-        "LeaseKeepAlive" => keep_alive(Arc::clone(proxy), call.clone(), requests),
+        "LeaseKeepAlive" => renewals::serve(Arc::clone(proxy), call.clone(), requests),
         "RangeStream" | "Snapshot" | "Observe" => {
             proxy.upstream.send(call, only_request(proxy, call, requests).await?).await?.map_err(for_client).boxed()
         }
@@ -113,14 +113,6 @@ async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Stat
             proxy.upstream.unary(call, request).await
         }
     }
-}
-
-/// Forwards a stream of lease renewals. The headers are sent at once, because some clients wait for
-/// them before their first request.
-fn keep_alive(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Responses {
-    // An error means that the client is gone.
-    let requests = requests.scan((), |(), request| ready(request.ok())).boxed();
-    stream::once(async move { proxy.upstream.current().open(&call, requests).await }).try_flatten().map_err(for_client).boxed()
 }
 
 #[cfg(test)]

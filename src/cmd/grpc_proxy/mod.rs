@@ -4,6 +4,7 @@
 //! client ─► server ─► calls ─► namespace ─┬─► kv ─► cache ───┬─► upstream ─► one member
 //!             │                           ├─► watch (merged) ┤
 //!             └─► pages (HTTP)            ├─► registry ──────┤
+//!                                         ├─► renewals ──────┤
 //!                                         └──────────────────┘
 //! ```
 //!
@@ -18,6 +19,7 @@ mod namespace;
 mod pages;
 mod proxy;
 mod registry;
+mod renewals;
 mod server;
 mod upstream;
 mod watch;

@@ -22,7 +22,7 @@ use quorate_proto::Encoded;
 use quorate_proto::etcdserverpb::{MemberListResponse, StatusResponse};
 use rand::seq::SliceRandom;
 use tokio::{
-    sync::Notify,
+    sync::{Notify, watch},
     time::{Instant, sleep, timeout},
 };
 use tonic::{Code, Extensions, Request, Status, Streaming, client::Grpc, metadata::MetadataValue, transport::Channel};
@@ -49,6 +49,7 @@ const WATCH_CONNECTIONS: usize = 16;
 pub(crate) struct Upstream {
     links: Mutex<Vec<Arc<MemberConnections>>>,
     check_now: Notify,
+    switches: watch::Sender<()>,
 }
 
 /// The connections to one member. They are opened when they are needed.
@@ -66,11 +67,16 @@ impl Upstream {
     pub(crate) fn new(flags: &Flags, mut endpoints: Vec<String>) -> anyhow::Result<Self> {
         endpoints.shuffle(&mut rand::rng());
         let links = endpoints.iter().map(|endpoint| MemberConnections::new(flags, endpoint)).collect::<Result<_, _>>()?;
-        Ok(Self { links: Mutex::new(links), check_now: Notify::new() })
+        Ok(Self { links: Mutex::new(links), check_now: Notify::new(), switches: watch::Sender::new(()) })
     }
 
     pub(crate) fn current(&self) -> Arc<MemberConnections> {
         Arc::clone(&self.links.lock()[0])
+    }
+
+    /// Returns a receiver that is notified when another member becomes the current one.
+    pub(crate) fn switches(&self) -> watch::Receiver<()> {
+        self.switches.subscribe()
     }
 
     /// Sends one request and returns its one response.
@@ -136,7 +142,8 @@ impl Upstream {
         while let Some(checked) = checks.next().await {
             if let Ok(url) = checked {
                 tracing::info!(endpoint = url, "switching to another member");
-                return self.links.lock().sort_by_key(|link| link.url != *url);
+                self.links.lock().sort_by_key(|link| link.url != *url);
+                return self.switches.send_replace(());
             }
         }
     }

@@ -3,8 +3,8 @@
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        CompactionRequest, MemberListRequest, RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest,
-        WatchRequest, WatchResponse, watch_request::RequestUnion,
+        CompactionRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest, RangeRequest, WatchCancelRequest,
+        WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
     },
 };
 use tokio::{sync::mpsc, time::timeout};
@@ -12,7 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use crate::common::{
-    Clients, Cluster, DEADLINE,
+    Clients, Cluster, DEADLINE, Member,
     auth::{self, with_token},
     command::{Running, etcdctl, put_with_retries, stdout},
     header_revision,
@@ -171,6 +171,33 @@ async fn watch_leaves_a_failed_member_whose_connection_stays_open() {
     proxy.wait_for_log("switching to another member").await;
     put_with_retries(&[cluster.members[leader].endpoint()], "k", "v").await;
     assert_eq!(watch.next().await.events[0].kv.as_ref().unwrap().mod_revision, 2);
+}
+
+#[tokio::test]
+async fn renewals_leave_a_frozen_or_killed_member() {
+    for fail in [Member::pause, Member::kill] {
+        let mut cluster = Cluster::stable(3, &[]).await;
+        let follower = (cluster.leader().await + 1) % 3;
+        let flags = ["--endpoints-auto-sync-interval=50ms", "--dial-keepalive-timeout=1h"];
+        let proxy = start(&[cluster.members[follower].endpoint()], &flags).await;
+        proxy.wait_for_log("added an endpoint").await;
+        let mut leases = proxy.clients().await.lease;
+        for id in 1..=3 {
+            leases.lease_grant(LeaseGrantRequest { id, ttl: 600 }).await.unwrap();
+        }
+        let (requests, receiver) = mpsc::channel(2);
+        let mut answers = leases.lease_keep_alive(ReceiverStream::new(receiver)).await.unwrap().into_inner();
+        let mut next =
+            async || timeout(DEADLINE, answers.message()).await.unwrap().unwrap().map(|answer| (answer.id, answer.ttl));
+        requests.send(LeaseKeepAliveRequest { id: 1 }).await.unwrap();
+        assert_eq!(next().await, Some((1, 600)));
+        fail(&mut cluster.members[follower]);
+        for id in [2, 3] {
+            requests.send(LeaseKeepAliveRequest { id }).await.unwrap();
+        }
+        drop(requests);
+        assert_eq!([next().await, next().await, next().await], [Some((2, 600)), Some((3, 600)), None]);
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,104 @@
+//! Forwards a stream of lease renewals to the current member.
+//!
+//! A member answers renewals in order, and a repeated renewal does no harm. So when the proxy
+//! switches members or loses its connection, it sends the unanswered renewals on a new stream. The
+//! client's stream stays open.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use quorate_proto::etcdserverpb::LeaseKeepAliveRequest;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep},
+};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+
+use super::{
+    proxy::Proxy,
+    upstream::{MemberConnections, RETRY_PAUSE, for_client},
+    wire::{Call, Responses, decode, encode},
+};
+use crate::cmd::support::{proxy::endpoints::DIAL_TIMEOUT, rpc_error};
+
+/// Limit of renewals without an answer. Further ones are not read from the client.
+const UNANSWERED_MAX: usize = 256;
+
+/// Serves a client's stream until the returned responses are dropped. The headers are sent at once,
+/// because some clients wait for them before their first request.
+pub(crate) fn serve(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Responses {
+    let (responses, receiver) = mpsc::channel(1);
+    let mut renewals =
+        Renewals { call, requests, client_sends: true, responses: responses.clone(), unanswered: VecDeque::new(), lost_at: None };
+    tokio::spawn(async move {
+        tokio::select! {
+            // Sending fails only if the client is gone.
+            ended = renewals.run(&proxy) => if let Err(status) = ended { drop(responses.send(Err(status)).await) },
+            () = responses.closed() => {}
+        }
+    });
+    ReceiverStream::new(receiver).boxed()
+}
+
+struct Renewals {
+    call: Call,
+    requests: Streaming<Bytes>,
+    client_sends: bool,
+    responses: mpsc::Sender<Result<Bytes, Status>>,
+    unanswered: VecDeque<LeaseKeepAliveRequest>,
+    /// When a connection was first lost since the last answer.
+    lost_at: Option<Instant>,
+}
+
+impl Renewals {
+    /// Forwards to one member after another. Fails if a member returns an error, or if none was
+    /// reached for [`DIAL_TIMEOUT`].
+    async fn run(&mut self, proxy: &Proxy) -> Result<(), Status> {
+        loop {
+            let (mut switches, member) = (proxy.upstream.switches(), proxy.upstream.current());
+            let status = tokio::select! {
+                ended = self.forward(&member) => match ended {
+                    Err(status) if rpc_error::is_connection_error(&status) => status,
+                    ended => return ended,
+                },
+                _ = switches.changed() => continue,
+            };
+            if self.lost_at.get_or_insert_with(Instant::now).elapsed() >= DIAL_TIMEOUT {
+                return Err(for_client(status));
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Forwards on one stream until the client has ended its own and has all answers. Cancel-safe.
+    async fn forward(&mut self, member: &MemberConnections) -> Result<(), Status> {
+        let (sender, receiver) = mpsc::channel(UNANSWERED_MAX);
+        // The channel holds only unanswered renewals, so sending fails only if the stream has
+        // ended. `answers` reports that.
+        let send = |request: &LeaseKeepAliveRequest| drop(sender.try_send(encode(request)));
+        self.unanswered.iter().for_each(send);
+        // etcd sends its headers with the first answer, so requests are forwarded before.
+        let mut answers = stream::once(member.open(&self.call, ReceiverStream::new(receiver).boxed())).try_flatten().boxed();
+        while self.client_sends || !self.unanswered.is_empty() {
+            tokio::select! {
+                request = self.requests.message(), if self.client_sends && self.unanswered.len() < UNANSWERED_MAX => {
+                    // An error means that the client is gone.
+                    let Ok(Some(request)) = request else {
+                        self.client_sends = false;
+                        continue;
+                    };
+                    self.unanswered.push_back(decode(&request).inspect(send)?);
+                }
+                answer = answers.next() => {
+                    let answer = answer.ok_or_else(|| Status::unavailable("the member has ended the stream"))??;
+                    self.responses.send(Ok(answer)).await.map_err(|_| Status::cancelled("the client is gone"))?;
+                    self.unanswered.pop_front();
+                    self.lost_at = None;
+                }
+            }
+        }
+        Ok(())
+    }
+}
