@@ -47,7 +47,7 @@ impl Args {
             let from = status.leader;
             if status.header.unwrap_or_default().member_id == from {
                 let request = MoveLeaderRequest { target_id: to };
-                let rpc = client.call(Retry::AtMostOnce, request, async |connection, request| {
+                let rpc = client.call(Retry::Idempotent, request, async |connection, request| {
                     connection.maintenance().move_leader(request).await
                 });
                 return output.print(Reply::MoveLeader { from, to, reply: &rpc.await? });

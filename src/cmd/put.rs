@@ -76,7 +76,7 @@ impl Args {
             return show_change(&session, request).await;
         }
         if let Some(ttl) = ttl {
-            let grant = session.client.call(Retry::AtMostOnce, LeaseGrantRequest { ttl, id: 0 }, async |connection, request| {
+            let grant = session.client.call(Retry::Idempotent, LeaseGrantRequest { ttl, id: 0 }, async |connection, request| {
                 connection.lease().lease_grant(request).await
             });
             let granted =

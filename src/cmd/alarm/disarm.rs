@@ -23,7 +23,7 @@ impl Args {
         let mut disarmed = AlarmResponse::default();
         for alarm in alarms(&session.client, deadline).await?.alarms {
             let request = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id: alarm.member_id, alarm: alarm.alarm };
-            let rpc = session.client.call_until(Some(deadline), Retry::AtMostOnce, request, async |connection, request| {
+            let rpc = session.client.call_until(Some(deadline), Retry::Idempotent, request, async |connection, request| {
                 connection.maintenance().alarm(request).await
             });
             disarmed.alarms.extend(rpc.await?.alarms);

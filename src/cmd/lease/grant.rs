@@ -21,7 +21,7 @@ impl Args {
         let request = LeaseGrantRequest { ttl, id: 0 };
         let rpc = session
             .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.lease().lease_grant(request).await);
+            .call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_grant(request).await);
         let reply = rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
         session.output.print(Reply::LeaseGrant(&reply))
     }

@@ -22,7 +22,7 @@ impl Args {
         let request = LeaseRevokeRequest { id };
         let rpc = session
             .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.lease().lease_revoke(request).await);
+            .call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_revoke(request).await);
         let reply =
             rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to revoke lease ({text})")))?;
         session.output.print(Reply::LeaseRevoke { id, reply: &reply })

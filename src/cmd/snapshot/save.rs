@@ -4,6 +4,7 @@ use std::{ffi::OsString, path::Path};
 
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
+use tonic::Response;
 
 use crate::cmd::support::{
     backup::{one_path, progress_bar},
@@ -53,11 +54,12 @@ pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliEr
     let client = Client::new(&context.global)?;
     let deadline = context.line.has("command-timeout").then(|| client.deadline());
     let call = client.call_until(deadline, Retry::Idempotent, SnapshotRequest {}, async |connection, request| {
-        connection.maintenance().snapshot(request).await
+        // The request may be repeated until the first piece has arrived.
+        let mut pieces = connection.maintenance().snapshot(request).await?.into_inner();
+        Ok(Response::new((pieces.message().await?.unwrap_or_default(), pieces)))
     });
-    let mut pieces = call.await.map_err(|error| interrupted(error.to_string()))?;
+    let (mut piece, mut pieces) = call.await.map_err(|error| interrupted(error.to_string()))?;
     let saving = async {
-        let mut piece = pieces.message().await.map_err(|status| interrupted(rpc_error::text(&status)))?.unwrap_or_default();
         let total = piece.remaining_bytes + piece.blob.len() as u64;
         let mut file = IncomingBackup::create(path, total).map_err(failure)?;
         let bar = progress_bar("Saving");

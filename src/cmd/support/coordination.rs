@@ -39,7 +39,7 @@ impl<'c> Lease<'c> {
     async fn grant(client: &'c Client, ttl: i64, dial_timeout: Duration) -> Result<Self, CliError> {
         let request = LeaseGrantRequest { ttl, id: 0 };
         let grant =
-            client.call(Retry::AtMostOnce, request, async |connection, request| connection.lease().lease_grant(request).await);
+            client.call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_grant(request).await);
         let id = grant.await?.id;
         // The first renewal may take as long as the lease lives. The renewal adds one second to
         // this limit, so one is subtracted here.

@@ -82,15 +82,21 @@ async fn renew_elsewhere(client: &Client, id: i64, delay: Duration) -> Option<Le
 async fn renew_on_streams(client: &Client, id: i64, renewals: &mpsc::Sender<LeaseKeepAliveResponse>) -> CliError {
     loop {
         let Err(status) = renew_on_stream(client, id, renewals).await;
-        if client.can_refresh_token(&status) && client.login_error().is_none() {
+        if client.has_outdated_credentials(&status) && client.login_error().is_none() {
             client.reconnect(&rpc_error::text(&status));
-        } else if rpc_error::is_connection_error(&status) || matches!(status.code(), Code::Unavailable | Code::Internal) {
-            client.fail_over(&rpc_error::text(&status));
-        } else {
+        } else if is_refusal(&status) && !client.can_leave_learner(&status) {
             return CliError::new(Kind::Connection, rpc_error::text(&status));
+        } else {
+            client.fail_over(&rpc_error::text(&status));
         }
         sleep(RETRY_PAUSE).await;
     }
+}
+
+/// Whether the same renewal would fail again. etcd's client tries again after every error.
+fn is_refusal(status: &Status) -> bool {
+    use Code::{FailedPrecondition, InvalidArgument, PermissionDenied, Unauthenticated, Unimplemented};
+    matches!(status.code(), FailedPrecondition | InvalidArgument | PermissionDenied | Unauthenticated | Unimplemented)
 }
 
 async fn renew_on_stream(

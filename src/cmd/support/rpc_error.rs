@@ -117,6 +117,7 @@ pub(crate) fn is_connection_error(status: &Status) -> bool {
 /// - The request was never sent: the connection was closed before, or no new one could be made.
 /// - The server closed the connection with a GOAWAY without an error. Such a frame names the last
 ///   request that was processed, and this one came later. Source: RFC 9113, section 6.8.
+/// - The server reset the stream with `REFUSED_STREAM`. Source: RFC 9113, section 8.7.
 pub(crate) fn was_not_processed(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
@@ -124,7 +125,8 @@ pub(crate) fn was_not_processed(status: &Status) -> bool {
             return true;
         }
         if let Some(error) = error.downcast_ref::<h2::Error>() {
-            return error.is_go_away() && error.is_remote() && error.reason() == Some(h2::Reason::NO_ERROR);
+            let unprocessed = if error.is_go_away() { h2::Reason::NO_ERROR } else { h2::Reason::REFUSED_STREAM };
+            return error.is_remote() && error.reason() == Some(unprocessed);
         }
         cause = error.source();
     }

@@ -112,7 +112,7 @@ impl<'c> Watcher<'c> {
             match message {
                 Ok(Some(reply)) => self.deliver(reply),
                 Ok(None) => self.reconnect("the stream ended").await,
-                Err(status) if is_retryable(&status) => self.reconnect(&rpc_error::text(&status)).await,
+                Err(status) if is_retryable(self.client, &status) => self.reconnect(&rpc_error::text(&status)).await,
                 Err(status) => self.cancel_all(&rpc_error::text(&status)),
             }
         }
@@ -150,7 +150,7 @@ impl<'c> Watcher<'c> {
                 self.warned = false;
                 self.unsent.retain(|request| !matches!(request.request_union, Some(RequestUnion::CreateRequest(_))));
             }
-            Err(status) if is_retryable(&status) => self.reconnect(&rpc_error::text(&status)).await,
+            Err(status) if is_retryable(self.client, &status) => self.reconnect(&rpc_error::text(&status)).await,
             Err(status) => self.cancel_all(&rpc_error::text(&status)),
         }
     }
@@ -235,9 +235,11 @@ fn create_request(watch: &Watch) -> WatchRequest {
     WatchRequest { request_union: Some(RequestUnion::CreateRequest(request)) }
 }
 
-/// Whether another stream may succeed: the connection was lost, or the member has no leader.
-fn is_retryable(status: &Status) -> bool {
-    rpc_error::is_connection_error(status) || matches!(status.code(), Code::Unavailable | Code::Internal)
+/// Whether another stream may succeed: the connection was lost, or the member has no leader or is a learner.
+fn is_retryable(client: &Client, status: &Status) -> bool {
+    rpc_error::is_connection_error(status)
+        || client.can_leave_learner(status)
+        || matches!(status.code(), Code::Unavailable | Code::Internal)
 }
 
 /// A watch and its command.

@@ -1,14 +1,12 @@
-//! A write whose response is lost may have taken effect. So no command sends it again.
+//! A write whose response is lost may have taken effect. So no command sends it again,
+//! except for the harmless ones in [`retries`](super::retries).
 
 use std::{convert::Infallible, future::pending, process::Stdio, sync::Arc};
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use hyper::{body::Incoming, server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
-use prost::Message;
-use quorate_proto::etcdserverpb::{AlarmMember, AlarmResponse};
 use tokio::{io::AsyncWriteExt, net::TcpListener, sync::Notify, time::timeout};
 
 use crate::common::{
@@ -17,14 +15,11 @@ use crate::common::{
 };
 
 /// Commands that write, with their standard input and the method that they call.
-const COMMANDS: [(&str, &str, &str); 28] = [
+const COMMANDS: [(&str, &str, &str); 22] = [
     ("put k v", "", "KV/Put"),
-    ("put k v --ttl=60", "", "Lease/LeaseGrant"),
     ("del k", "", "KV/DeleteRange"),
     ("txn", "\n\n\n", "KV/Txn"),
     ("compaction 5", "", "KV/Compact"),
-    ("lease grant 60", "", "Lease/LeaseGrant"),
-    ("lease revoke 1f", "", "Lease/LeaseRevoke"),
     ("member add m --peer-urls=http://a:1", "", "Cluster/MemberAdd"),
     ("member remove 1f", "", "Cluster/MemberRemove"),
     ("member update 1f --peer-urls=http://a:1", "", "Cluster/MemberUpdate"),
@@ -40,10 +35,7 @@ const COMMANDS: [(&str, &str, &str); 28] = [
     ("role delete r", "", "Auth/RoleDelete"),
     ("role grant-permission r read k", "", "Auth/RoleGrantPermission"),
     ("role revoke-permission r k", "", "Auth/RoleRevokePermission"),
-    ("alarm disarm", "", "Maintenance/Alarm"),
     ("defrag", "", "Maintenance/Defragment"),
-    ("move-leader 1f", "", "Maintenance/MoveLeader"),
-    ("lock l", "", "Lease/LeaseGrant"),
     ("discovery new --size=1", "", "KV/Txn"),
     ("discovery delete t", "", "KV/Txn"),
 ];
@@ -60,7 +52,7 @@ async fn writes_are_not_sent_again_after_a_lost_response() {
     for (line, input, method) in COMMANDS {
         let words: Vec<&str> = line.split(' ').collect();
         // Extensions, which etcdctl does not have.
-        let is_extension = line.starts_with("discovery") || line.contains("--ttl");
+        let is_extension = line.starts_with("discovery");
         let mut command = if is_extension { quorate(&endpoint, &words) } else { etcdctl(&endpoint, &words) };
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
@@ -70,7 +62,7 @@ async fn writes_are_not_sent_again_after_a_lost_response() {
     }
 }
 
-/// Responds to reads. When a write has arrived, records it and closes the connection.
+/// When a request has arrived, records it and closes the connection.
 async fn serve(listener: TcpListener, writes: Writes) {
     loop {
         let (socket, _) = listener.accept().await.unwrap();
@@ -81,13 +73,10 @@ async fn serve(listener: TcpListener, writes: Writes) {
                 let (writes, written) = (Arc::clone(&writes), Arc::clone(&written));
                 async move {
                     let method = request.uri().path().trim_start_matches("/etcdserverpb.").to_owned();
-                    let body = request.into_body().collect().await.unwrap().to_bytes();
-                    if let Some(response) = response_to_read(&method, &body) {
-                        return Ok::<_, Infallible>(response);
-                    }
+                    request.into_body().collect().await.unwrap();
                     writes.lock().push(method);
                     written.notify_one();
-                    pending().await
+                    pending::<Result<http::Response<String>, Infallible>>().await
                 }
             });
             let serving = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(socket), service);
@@ -97,22 +86,4 @@ async fn serve(listener: TcpListener, writes: Writes) {
             }
         });
     }
-}
-
-/// Responds to the reads that some commands need before they write: one alarm, and a member that
-/// leads. `None` for a write.
-fn response_to_read(method: &str, body: &[u8]) -> Option<http::Response<Full<Bytes>>> {
-    const PREFIX_BYTES: usize = 5;
-    let message = match method {
-        "Maintenance/Status" => Vec::new(),
-        // The request for all alarms is an empty message.
-        "Maintenance/Alarm" if body.len() == PREFIX_BYTES => {
-            AlarmResponse { alarms: vec![AlarmMember { member_id: 1, alarm: 1 }], header: None }.encode_to_vec()
-        }
-        _ => return None,
-    };
-    let length = u32::try_from(message.len()).unwrap().to_be_bytes();
-    let framed = [&[0][..], &length, &message].concat();
-    let response = http::Response::builder().header("content-type", "application/grpc").header("grpc-status", "0");
-    Some(response.body(Full::new(framed.into())).unwrap())
 }

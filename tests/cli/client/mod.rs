@@ -14,6 +14,7 @@ mod lock;
 mod lost_responses;
 mod make_mirror;
 mod ranges;
+mod retries;
 mod status;
 mod tcp_gateway;
 mod users;

@@ -138,6 +138,7 @@ impl Client {
             Err(status) if rpc_error::is_connection_error(&status) || status.code() == Code::Unavailable => {
                 Err(rpc_error::text(&status))
             }
+            Err(status) if self.can_leave_learner(&status) => Err(rpc_error::text(&status)),
             Ok(Some(cluster)) => self.check_cluster(cluster).map(|()| None),
             answer => Ok(answer.err()),
         }

@@ -9,6 +9,9 @@
 //! - Other requests are repeated only if the server certainly did not process them. A write whose
 //!   response was lost may have taken effect, so the failure is reported.
 //!
+//! These are the rules of etcd 3.7's `client/v3/retry.go` and `retry_interceptor.go`, with the
+//! exceptions in `docs/differences-from-etcd.md`.
+//!
 //! [`dial`] chooses the endpoint.
 
 mod address;
@@ -59,7 +62,7 @@ const API_VERSION: &str = "3.7";
 /// When a request may be sent again after its response was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {
-    /// Always: a repetition has no further effect.
+    /// Always: a repetition does no harm. At worst, it grants a second lease that expires unused.
     Idempotent,
     /// Never, unless the server certainly did not process it.
     AtMostOnce,
@@ -266,9 +269,14 @@ impl Client {
     }
 
     fn may_send_again(&self, retry: Retry, status: &Status) -> bool {
-        let learner = status.message() == "etcdserver: rpc not supported for learner";
-        let lost = status.code() == Code::Unavailable || rpc_error::is_connection_error(status);
-        (learner && self.has_other_endpoints()) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
+        // A timeout before our deadline is that of the server, or of a proxy in front of it.
+        let lost = status.code() == Code::Unavailable || is_timeout(status) || rpc_error::is_connection_error(status);
+        self.can_leave_learner(status) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
+    }
+
+    /// Whether a learner has refused the request, and another endpoint may serve it.
+    pub(crate) fn can_leave_learner(&self, status: &Status) -> bool {
+        status.message() == "etcdserver: rpc not supported for learner" && self.has_other_endpoints()
     }
 
     /// Returns the open connection, or connects to the first endpoint that responds, in rounds
@@ -304,9 +312,9 @@ impl Client {
         self.state.lock().login_error.clone()
     }
 
-    /// Whether a new login may help after this refusal.
-    pub(crate) fn can_refresh_token(&self, status: &Status) -> bool {
-        self.login.can_refresh_token(status)
+    /// Whether a new connection, with a new login, may help after this refusal.
+    pub(crate) fn has_outdated_credentials(&self, status: &Status) -> bool {
+        self.login.can_refresh_token(status) || self.login.was_overtaken(status)
     }
 
     /// Drops the open connection. The same endpoint is dialed again, with a new login.

@@ -251,6 +251,8 @@ const SETTINGS: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
 const GOAWAY_NONE_PROCESSED: &[u8] = &[0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 /// A GOAWAY frame without an error: stream 1, the first request, was processed.
 const GOAWAY_FIRST_PROCESSED: &[u8] = &[0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0];
+/// An `RST_STREAM` frame with `REFUSED_STREAM` for stream 1.
+const FIRST_REFUSED: &[u8] = &[0, 0, 4, 3, 0, 0, 0, 0, 1, 0, 0, 0, 7];
 
 /// Reads the client's frames up to its first HEADERS.
 async fn until_request(stream: &mut TcpStream) {
@@ -277,10 +279,12 @@ async fn put_through(last_frame: &'static [u8]) -> (Result<PutResponse, RpcError
 }
 
 #[tokio::test]
-async fn write_is_repeated_only_if_goaway_excludes_it() {
-    let (answer, arrived) = put_through(GOAWAY_NONE_PROCESSED).await;
-    answer.unwrap();
-    assert_eq!(arrived, 1);
+async fn write_is_repeated_only_if_the_server_has_not_processed_it() {
+    for last_frame in [GOAWAY_NONE_PROCESSED, FIRST_REFUSED] {
+        let (answer, arrived) = put_through(last_frame).await;
+        answer.unwrap();
+        assert_eq!(arrived, 1);
+    }
 
     for last_frame in [GOAWAY_FIRST_PROCESSED, b""] {
         let (answer, arrived) = put_through(last_frame).await;
