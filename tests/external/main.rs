@@ -5,6 +5,7 @@
 //!
 //! | module | needs |
 //! |---|---|
+//! | `alerts` | Go, Prometheus, and strace with the right to attach to a process |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. One test needs kube-apiserver, or micromamba to install it |
 //! | `faults` | Go, and root or user namespaces |
@@ -19,6 +20,7 @@
 #![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests have their own deadlines, and may panic")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
+mod alerts;
 mod clients;
 #[path = "../cli/common/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "each suite uses only a part of the helpers")]

@@ -202,6 +202,8 @@ pub async fn rust() -> Command {
 
 /// The Prometheus server: the installed one, or else Debian's package.
 pub async fn prometheus() -> PathBuf {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    let _guard = LOCK.lock().await;
     if is_installed("prometheus") {
         return "prometheus".into();
     }

@@ -1,6 +1,6 @@
 //! A real Prometheus scrapes a cluster and evaluates `deploy/alerts.yml` while members are killed.
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, process::Stdio};
 
 use regex::Regex;
 use serde_json::{Value, json};
@@ -14,32 +14,17 @@ use crate::{
     programs,
 };
 
-/// What the usual alerts for etcd measure, without their thresholds. Each must have a value.
-const ETCD_ALERTS: &[&str] = &[
-    "sum by (To) (rate(etcd_network_peer_sent_failures_total[2m]))",
-    "etcd_server_has_leader",
-    "increase(etcd_server_leader_changes_seen_total[15m])",
-    r#"sum(rate(grpc_server_handled_total{grpc_code=~"Unknown|Unavailable"}[5m])) / sum(rate(grpc_server_handled_total[5m]))"#,
-    r#"histogram_quantile(0.99, rate(grpc_server_handling_seconds_bucket{grpc_type="unary"}[5m]))"#,
-    "histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m]))",
-    "rate(etcd_server_proposals_failed_total[15m])",
-    "histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))",
-    "histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m]))",
-    "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes",
-    "abs(predict_linear(etcd_mvcc_db_total_size_in_bytes[4h], 4 * 3600))",
-    "etcd_mvcc_db_total_size_in_use_in_bytes / etcd_mvcc_db_total_size_in_bytes",
-];
-
-struct Prometheus {
+/// A Prometheus server. Dropping it kills the process.
+pub struct Prometheus {
     endpoint: String,
     _process: Child,
 }
 
 impl Prometheus {
-    async fn start(program: &Path, dir: &Path, targets: Vec<String>) -> Self {
-        // The same rules, but they fire at once.
-        let rules = Regex::new(r"for: \w+").unwrap().replace_all(include_str!("../../deploy/alerts.yml"), "for: 0s");
-        fs::write(dir.join("alerts.yml"), &*rules).unwrap();
+    /// Scrapes the members every second. `rules` is the text of a file of alerts.
+    pub async fn start(cluster: &Cluster, rules: &str) -> Self {
+        let (program, dir, targets) = (programs::prometheus().await, cluster.dir(), cluster.endpoints());
+        fs::write(dir.join("alerts.yml"), rules).unwrap();
         let config = json!({
             "global": {"scrape_interval": "1s", "evaluation_interval": "200ms"},
             "rule_files": ["alerts.yml"],
@@ -62,7 +47,7 @@ impl Prometheus {
     }
 
     /// Whether an expression has a value that is a number.
-    async fn has_value(&self, expression: &str) -> bool {
+    pub async fn has_value(&self, expression: &str) -> bool {
         let query: String = url::form_urlencoded::byte_serialize(format!("({expression}) >= 0").as_bytes()).collect();
         let (status, answer) = get(&self.endpoint, &format!("/api/v1/query?query={query}")).await;
         assert_eq!(status, 200, "{expression}: {answer}");
@@ -80,14 +65,15 @@ impl Prometheus {
 
 #[tokio::test]
 async fn real_prometheus_alerts_when_members_are_killed() {
-    let program = programs::prometheus().await;
     let mut cluster = Cluster::start(3, &["--metrics=extensive"]).await;
-    let prometheus = Prometheus::start(&program, cluster.dir(), cluster.endpoints()).await;
+    // The same rules, but they fire at once.
+    let rules = Regex::new(r"for: \w+").unwrap().replace_all(include_str!("../../deploy/alerts.yml"), "for: 0s");
+    let prometheus = Prometheus::start(&cluster, &rules).await;
     let mut clients = cluster.clients().await;
     let dashboard = include_str!("../../deploy/dashboard.json").replace("$job", "quorate").replace("$__rate_interval", "1m");
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
     let panels = dashboard["panels"].as_array().unwrap().iter().map(|panel| panel["targets"][0]["expr"].as_str().unwrap());
-    for expression in panels.chain(ETCD_ALERTS.iter().copied()) {
+    for expression in panels {
         wait_until(expression, async || {
             put(&mut clients, "key", "value").await;
             prometheus.has_value(expression).await

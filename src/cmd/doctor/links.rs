@@ -10,7 +10,8 @@ use super::{
     metrics::{Metrics, label},
 };
 
-const ROUND_TRIP: &str = "etcd_network_peer_round_trip_time_seconds";
+/// The first of these metrics that a member has is used. The second is smoothed, so it lags.
+const ROUND_TRIPS: [&str; 2] = ["quorate_peer_round_trip_seconds", "etcd_network_peer_round_trip_time_seconds"];
 
 /// Returns whether two voters can exchange messages, or `None` if that is not known.
 ///
@@ -49,5 +50,5 @@ fn is_connected(member: &Facts, peer: u64) -> bool {
 
 fn round_trip(member: &Facts, peer: u64) -> Option<f64> {
     let since = if member.is_quorate() { &member.earlier_metrics } else { &Metrics::default() };
-    member.metrics.mean_since(since, ROUND_TRIP, &format!("{{To=\"{peer:x}\"}}"))
+    ROUND_TRIPS.iter().find_map(|name| member.metrics.mean_since(since, name, &format!("{{To=\"{peer:x}\"}}")))
 }

@@ -25,9 +25,12 @@ use super::{
     gzip::Decompressed,
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
-use crate::server::{
-    Stages,
-    metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
+use crate::{
+    clock,
+    server::{
+        Stages,
+        metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
+    },
 };
 
 /// The gRPC status code of a call that its client cancelled.
@@ -127,9 +130,11 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         // A call counts as timed out after 90 % of its timeout, because the client's timer began
-        // earlier.
+        // earlier. Alerts take that for a failure of the server, so the call must also be slow.
         let is_late =
-            self.report.as_ref().zip(self.timeout).is_some_and(|(report, timeout)| report.elapsed() >= timeout / 10 * 9);
+            self.report.as_ref().zip(self.timeout).is_some_and(|(report, timeout)| {
+                report.elapsed() >= timeout / 10 * 9 && report.is_slow(&self.method, clock::now())
+            });
         self.end(if is_late { Code::DeadlineExceeded as usize } else { CANCELLED });
     }
 }
@@ -420,12 +425,17 @@ mod tests {
     }
 
     #[test]
-    fn call_that_is_dropped_at_its_deadline_has_timed_out() {
-        let (metrics, path) = (Metrics::new(&methods(), false), "/etcdserverpb.KV/Put");
-        let reports = Arc::new(CallReports::new(Duration::MAX, Duration::MAX, None));
-        for (timeout, code) in [("1n", Code::DeadlineExceeded), ("1H", Code::Cancelled)] {
+    fn only_a_slow_call_that_is_dropped_at_its_deadline_has_timed_out() {
+        for (path, slow_after, timeout, code) in [
+            ("/etcdserverpb.KV/Put", Duration::ZERO, "1n", Code::DeadlineExceeded),
+            ("/etcdserverpb.KV/Put", Duration::ZERO, "1H", Code::Cancelled),
+            ("/etcdserverpb.KV/Put", Duration::MAX, "1n", Code::Cancelled),
+            ("/etcdserverpb.Watch/Watch", Duration::ZERO, "1n", Code::Cancelled),
+            ("/v3lockpb.Lock/Lock", Duration::ZERO, "1n", Code::Cancelled),
+        ] {
+            let (metrics, reports) = (Metrics::new(&methods(), false), Arc::new(CallReports::new(slow_after, slow_after, None)));
             drop(Call::begin(&metrics, &reports, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
-            assert_eq!(metrics.grpc.find(path).unwrap().handled(code as usize).get(), 1, "{timeout}");
+            assert_eq!(metrics.grpc.find(path).unwrap().handled(code as usize).get(), 1, "{path} {slow_after:?} {timeout}");
         }
     }
 }

@@ -61,13 +61,21 @@ impl CallReport {
         clock::now() - self.start
     }
 
+    /// Whether the call has taken too long by now. Streams and calls that wait for other clients
+    /// are never slow.
+    pub(crate) fn is_slow(&self, method: &MethodMetrics, now: Instant) -> bool {
+        method.kind == CallKind::Unary
+            && now - self.start > self.reports.slow_after
+            && !WAITING_METHODS.contains(&method.name.as_str())
+    }
+
     /// Reports the end of the call, and returns how long it took.
     pub(crate) fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
         let (end, is_unary) = (clock::now(), method.kind == CallKind::Unary);
         if let Some(span) = self.span.take() {
             span.end(code, &if is_unary { self.stages.durations(end) } else { Vec::new() });
         }
-        if is_unary && end - self.start > self.reports.slow_after && !WAITING_METHODS.contains(&method.name.as_str()) {
+        if self.is_slow(method, end) {
             self.log_slow(&method.name, code, end);
         }
         if end - self.start > self.reports.slow_read_after {

@@ -64,7 +64,7 @@ pub enum LinkEvent {
     SendFailed,
     ReceiveFailed,
     Disconnected,
-    RoundTrip(Duration),
+    RoundTrip { last: Duration, smoothed: Duration },
 }
 
 /// An event of a snapshot transfer, for metrics.

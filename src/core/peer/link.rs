@@ -249,12 +249,16 @@ async fn receive_responses(
 }
 
 /// Measures the round-trip time to a peer, with a call that needs neither its disk nor consensus.
+/// As in etcd's prober, the smoothed time begins at 0, and each measurement makes up an eighth of it.
 async fn measure_round_trips(mut client: Client, peer: u64, inbound: &dyn Inbound) -> Infallible {
+    let mut smoothed = Duration::ZERO;
     loop {
         let sent = clock::now();
         // If the connection is broken, its stream ends too, which is reported.
         if client.cluster_information(wire::ClusterQuery::default()).await.is_ok() {
-            inbound.link_event(peer, LinkEvent::RoundTrip(sent.elapsed()));
+            let last = sent.elapsed();
+            smoothed = (smoothed * 7 + last) / 8;
+            inbound.link_event(peer, LinkEvent::RoundTrip { last, smoothed });
         }
         tokio::time::sleep(ROUND_TRIP_INTERVAL).await;
     }

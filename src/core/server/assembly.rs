@@ -174,6 +174,7 @@ impl Assembly {
             on_members_changed: update_peers(Arc::clone(&state.members), transport, identity.member_id, seeds),
             clock: clock.clone(),
             known_leader: 0,
+            leader: 0,
         };
         let (compressor, defragmenting) = (parts.compresses.then(Mutex::default), Mutex::default());
         let flusher =

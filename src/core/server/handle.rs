@@ -273,7 +273,6 @@ impl ServerHandle {
             Stage::Check.begin();
             Ok(())
         };
-        let failed = scopeguard::guard((), |()| self.metrics.read_indexes_failed.inc());
         let confirmed = match self.clock.timeout(self.limits.request_timeout, confirmed).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(match error {
@@ -283,7 +282,7 @@ impl ServerHandle {
             }),
             Err(_) => Err(Unavailable::Timeout),
         };
-        confirmed.inspect(|()| ScopeGuard::into_inner(failed))
+        confirmed.inspect_err(|_| self.metrics.read_indexes_failed.inc())
     }
 
     fn decides_alone(&self) -> bool {

@@ -3,7 +3,12 @@
 use quorate_proto::etcdserverpb::{HashRequest, RangeRequest};
 
 use super::{scrape, total, wait_until_positive};
-use crate::common::{Clients, Cluster, Member, StoreWatch, blocking::quorate, http::get, put, wait_until};
+use crate::common::{
+    Clients, Cluster, Member, StoreWatch,
+    blocking::quorate,
+    http::{get, send},
+    put, wait_until,
+};
 
 /// Parts of the names of metrics that may be 0 in a healthy and idle cluster.
 const MAY_BE_ZERO: &[&str] =
@@ -44,11 +49,20 @@ async fn no_metric_stays_at_zero() {
     for path in ["/health", "/readyz"] {
         assert_eq!(get(&leader.endpoint(), path).await.0, 200);
     }
+    let v2 = async |method: &str, query: &str| {
+        let request = http::Request::builder().method(method).uri(format!("/v2/keys/{query}")).header("host", "localhost");
+        send(&leader.endpoint(), request.body(String::new()).unwrap()).await
+    };
+    assert_eq!(v2("PUT", "short?value=v&ttl=1").await.status(), 201);
+    assert_eq!(v2("PUT", "missing?value=v&prevExist=true").await.status(), 404);
+    assert_eq!(v2("GET", "missing").await.status(), 404);
+    let _wait = v2("GET", "missing?wait=true").await;
 
     let text = scrape(leader).await;
     let listed = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     // Metrics with labels are listed only after their first event.
     let with_labels = [
+        "etcd_debugging_store_reads_total",
         "etcd_network_active_peers",
         "etcd_network_known_peers",
         "etcd_network_peer_received_bytes_total",
@@ -63,6 +77,8 @@ async fn no_metric_stays_at_zero() {
     for name in listed.chain(with_labels).filter(|name| !MAY_BE_ZERO.iter().any(|part| name.contains(part))) {
         wait_until_positive(leader, name).await;
     }
+    let failed = ["reads", "writes"].map(|kind| total(&text, &format!("etcd_debugging_store_{kind}_failed_total")) as u64);
+    assert_eq!(failed, [1, 1]);
 }
 
 #[tokio::test]
@@ -84,6 +100,23 @@ async fn failures_of_members_are_counted() {
         total(&(scrape(second).await + &scrape(third).await), "etcd_network_peer_sent_failures_total") > 0.0
     })
     .await;
+}
+
+/// etcd's alert for frequent elections relies on this.
+#[tokio::test]
+async fn leader_that_returns_counts_as_a_change() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let [follower, leader, _] = &mut cluster.members[..] else { unreachable!() };
+    // Only this member notices the pause, so no other one is elected.
+    follower.kill();
+    follower.add_flags(&["--election-timeout=1000"]);
+    follower.restart().await;
+    let changes = async || total(&scrape(follower).await, "etcd_server_leader_changes_seen_total");
+    let before = changes().await;
+    leader.pause();
+    wait_until("the leader is lost", async || scrape(follower).await.contains("\netcd_server_has_leader 0\n")).await;
+    leader.resume();
+    wait_until("the leader is counted again", async || changes().await > before).await;
 }
 
 #[tokio::test]

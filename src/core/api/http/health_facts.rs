@@ -144,8 +144,9 @@ impl ServerHealth {
         // If two clients fetch metrics at the same time, a few events may be counted twice.
         metrics.events.inc_by(watching.events_total.saturating_sub(metrics.events.get()));
         let sizes = server.flush.disk_sizes();
-        metrics.db_size.set(sizes.allocated.cast_signed());
-        metrics.db_size_in_use.set(sizes.in_use.cast_signed());
+        metrics.db_size.set(server.flush.peak_charged().cast_signed());
+        metrics.db_size_in_use.set(sizes.charged.cast_signed());
+        metrics.state_file_bytes.set(sizes.allocated.cast_signed());
         metrics.db_open_read_transactions.set(server.state.store.backend().state().durable.open_readers() as i64);
         metrics.disk_usable.set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
         metrics.quota_backend_bytes.set(server.limits.quota_bytes);

@@ -32,7 +32,7 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
             // Without a reply, the next round proposes it again.
             let Ok(Ok(Reply::Tree(reply))) = outcome else { continue };
             applied += usize::from(reply.result.is_ok());
-            stats.count(Action::Expire, reply.result.is_ok_and(|event| event.action == Action::Expire));
+            stats.count(&server.metrics, Action::Expire, reply.result.is_ok_and(|event| event.action == Action::Expire));
         }
         if applied < BATCH_MAX {
             server.clock.sleep(CHECK_INTERVAL).await;

@@ -62,6 +62,7 @@ pub(crate) struct Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         self.feed.table.lock().subscribers.remove(&self.key);
+        self.feed.server.metrics.v2_waiting.dec();
     }
 }
 
@@ -77,6 +78,8 @@ impl Feed {
 
     /// Subscribes to new revisions, but to none before `from`.
     pub(crate) fn subscribe(self: &Arc<Self>, path: Bytes, recursive: bool, from: i64) -> Subscription {
+        self.server.metrics.v2_waits.inc();
+        self.server.metrics.v2_waiting.inc();
         let (queue, revisions) = mpsc::channel(QUEUED_MAX);
         let mut table = self.table.lock();
         // Read under the lock, so the task finds the subscriber for each later revision.

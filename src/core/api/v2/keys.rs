@@ -47,7 +47,7 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCrede
         Action::Get => get(&api.server, call, &parameters, credentials).await,
         _ => write(&api.server, call, &parameters, credentials).await,
     };
-    api.stats.count(action, answer.is_ok());
+    api.stats.count(&api.server.metrics, action, answer.is_ok());
     answer
 }
 

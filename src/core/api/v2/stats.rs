@@ -9,7 +9,7 @@ use super::{
     error::{Answer, Error},
     response,
 };
-use crate::server::ServerHandle;
+use crate::server::{ServerHandle, metrics::Metrics};
 use quorate_state::tree::Action;
 
 /// The actions of requests, and the names of their counters.
@@ -37,8 +37,18 @@ impl Stats {
         Self { started_millis, ..Self::default() }
     }
 
-    pub(crate) fn count(&self, action: Action, succeeded: bool) {
+    /// Counts a request or an expiry, also in the metrics.
+    pub(crate) fn count(&self, metrics: &Metrics, action: Action, succeeded: bool) {
         self.counter(action, succeeded).fetch_add(1, Ordering::Relaxed);
+        let (all, failed) = match action {
+            Action::Expire => return metrics.v2_expires.inc_by(succeeded.into()),
+            Action::Get => (&metrics.v2_reads, &metrics.v2_reads_failed),
+            _ => (&metrics.v2_writes, &metrics.v2_writes_failed),
+        };
+        all.with_label_values(&[action.name()]).inc();
+        if !succeeded {
+            failed.with_label_values(&[action.name()]).inc();
+        }
     }
 
     /// Records the time of each change of the leader, until consensus stops.

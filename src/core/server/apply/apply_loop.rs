@@ -66,8 +66,10 @@ pub struct ApplyLoop {
     pub members: Arc<RwLock<Membership>>,
     pub on_members_changed: Box<dyn Fn() + Send>,
     pub clock: Clock,
-    /// The last known leader, to count changes; 0 before the first one.
+    /// The last known leader; 0 before the first one.
     pub known_leader: u64,
+    /// The leader at present; 0 while there is none.
+    pub leader: u64,
 }
 
 impl ApplyLoop {
@@ -103,9 +105,12 @@ impl ApplyLoop {
         match task {
             ApplyTask::Entries(entries) => self.entries(&entries, queued),
             ApplyTask::Leadership { term, leader, is_self } => {
-                // A change is counted when a new leader is known, not when the old one is lost.
-                if leader != 0 && leader != self.known_leader {
+                // A leader that returns after it was lost counts too. Source: etcd 3.7,
+                // `server/etcdserver/raft.go`.
+                if std::mem::replace(&mut self.leader, leader) != leader && leader != 0 {
                     self.metrics.leader_changes_seen.inc();
+                }
+                if leader != 0 && leader != self.known_leader {
                     self.known_leader = leader;
                     self.pending_requests.leader_changed();
                 }

@@ -73,6 +73,11 @@ const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
 const SWEEP_ROWS_MIN: usize = 500;
 const SWEEP_ROWS_MAX: usize = 5_000;
 const SWEEP_ROWS_PER_CHANGE: usize = 8;
+/// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten times
+/// as often, so its commits are seldom larger, and its alert for slow disks assumes that.
+const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
+/// What a changed or swept row is assumed to cost the disk: a page.
+const BYTES_PER_ROW: usize = 4096;
 
 /// Requests flushes, and shows the size of the disk file.
 #[derive(Clone)]
@@ -99,6 +104,7 @@ struct Shared {
     allocated: AtomicU64,
     in_use: AtomicU64,
     charged: AtomicU64,
+    peak_charged: AtomicU64,
     usable: AtomicU64,
     flushed: ApplyProgress,
     stopped: AtomicBool,
@@ -114,6 +120,7 @@ impl FlushSignal {
             allocated: AtomicU64::new(0),
             in_use: AtomicU64::new(0),
             charged: AtomicU64::new(0),
+            peak_charged: AtomicU64::new(0),
             usable: AtomicU64::new(u64::MAX),
             flushed: ApplyProgress::default(),
             stopped: AtomicBool::new(false),
@@ -187,8 +194,20 @@ impl FlushSignal {
         Sizes { allocated, in_use, charged }
     }
 
+    /// The most bytes that the space quota has counted since the file last shrank. That is what the
+    /// length of etcd's file means, which its alerts compare with the quota and with the bytes in use.
+    pub(crate) fn peak_charged(&self) -> u64 {
+        self.shared.peak_charged.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_disk_sizes(&self, sizes: Sizes) {
-        self.shared.allocated.store(sizes.allocated, Ordering::Relaxed);
+        let allocated_before = self.shared.allocated.swap(sizes.allocated, Ordering::Relaxed);
+        if allocated_before == 0 || sizes.allocated < allocated_before {
+            // The history of this file is unknown. This is what would count if all its pages were in use.
+            let full = u128::from(sizes.allocated) * u128::from(sizes.charged) / u128::from(sizes.in_use.max(1));
+            self.shared.peak_charged.store(full as u64, Ordering::Relaxed);
+        }
+        self.shared.peak_charged.fetch_max(sizes.charged, Ordering::Relaxed);
         self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
         self.shared.charged.store(sizes.charged, Ordering::Relaxed);
     }
@@ -225,6 +244,8 @@ pub struct Flushing {
     main_revision: i64,
     slice: Option<Slice>,
     versions: usize,
+    /// An estimate of the bytes that the commit writes.
+    bytes: usize,
     started: Instant,
 }
 
@@ -344,8 +365,9 @@ impl Flusher {
         let (versions, started) = (generation.len(), self.clock.now());
         let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)).transpose()?;
+        let bytes = generation.bytes() + BYTES_PER_ROW * (versions + rows.as_ref().map_or(0, |swept| swept.rows.len()));
         let flush = Flush::new(state, generation, rows);
-        Ok(Some(Flushing { flush, applied, main_revision, slice, versions, started }))
+        Ok(Some(Flushing { flush, applied, main_revision, slice, versions, bytes, started }))
     }
 
     /// Writes the flush in one synced commit.
@@ -354,17 +376,21 @@ impl Flusher {
     /// When the disk fails.
     pub fn commit(&self, flushing: &Flushing) -> Result<()> {
         let started = self.clock.now();
-        self.write(&flushing.flush)?;
+        let on_disk = self.write(&flushing.flush)?;
+        let commits = (flushing.bytes / BYTES_PER_REPORTED_COMMIT).max(1);
+        for seconds in std::iter::repeat_n(on_disk.as_secs_f64() / commits as f64, commits) {
+            self.metrics.backend_commit_duration.observe(seconds);
+            self.metrics.backend_commit_write_duration.observe(seconds);
+        }
         let took = self.clock.now() - started;
-        self.metrics.backend_commit_duration.observe(took.as_secs_f64());
-        self.metrics.backend_commit_write_duration.observe(took.as_secs_f64());
-        tracing::debug!(?took, index = flushing.applied.index, versions = flushing.versions, "flushed");
+        tracing::debug!(?took, ?on_disk, index = flushing.applied.index, versions = flushing.versions, "flushed");
         Ok(())
     }
 
     /// Commits a flush through a running defragmentation, which needs plain records, and then
-    /// through the compressor.
-    fn write(&self, flush: &Flush) -> Result<()> {
+    /// through the compressor. Returns the time to write and sync the pages. As in etcd, that
+    /// excludes the work of filling them. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
+    fn write(&self, flush: &Flush) -> Result<Duration> {
         let (mut compressor, mut defragmenting) = (self.compressor.as_ref().map(Mutex::lock), self.defragmenting.lock());
         if let Some(compressor) = &mut compressor {
             compressor.prepare(&*flush.durable().read()?)?;
@@ -373,10 +399,16 @@ impl Flusher {
             Some((running, _)) => flush.write(&mut running.wrap(batch)),
             None => flush.write(batch),
         };
-        flush.durable().commit(&mut |batch| match &mut compressor {
-            Some(compressor) => write(&mut compressor.wrap(batch)),
-            None => write(batch),
-        })
+        let mut filled = self.clock.now();
+        flush.durable().commit(&mut |batch| {
+            match &mut compressor {
+                Some(compressor) => write(&mut compressor.wrap(batch))?,
+                None => write(batch)?,
+            }
+            filled = self.clock.now();
+            Ok(())
+        })?;
+        Ok(self.clock.now() - filled)
     }
 
     /// Reports a commit to readers and to the node loop. Returns whether there is more to sweep.
@@ -384,7 +416,7 @@ impl Flusher {
     /// # Errors
     /// When the disk cannot be read.
     pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
-        let Flushing { flush, applied, main_revision, slice, versions: _, started } = flushing;
+        let Flushing { flush, applied, main_revision, slice, started, .. } = flushing;
         // The disk is measured before the generation is dropped, so that the space quota always
         // counts its changes in one of the two.
         self.measure_disk()?;

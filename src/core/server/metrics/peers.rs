@@ -14,7 +14,10 @@ impl Metrics {
             LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(label).inc(),
             LinkEvent::ReceiveFailed => self.peer_received_failures.with_label_values(label).inc(),
             LinkEvent::Disconnected => self.disconnected_peers.with_label_values(&[&format!("{own:x}"), &peer]).inc(),
-            LinkEvent::RoundTrip(took) => self.peer_round_trip.with_label_values(label).observe(took.as_secs_f64()),
+            LinkEvent::RoundTrip { last, smoothed } => {
+                self.single_round_trip.with_label_values(label).observe(last.as_secs_f64());
+                self.peer_round_trip.with_label_values(label).observe(smoothed.as_secs_f64());
+            }
         }
     }
 

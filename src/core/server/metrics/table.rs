@@ -142,7 +142,7 @@ metrics! {
     wal_fsync_duration: Histogram("etcd_disk_wal_fsync_duration_seconds", exp(0.001, 2.0, 14)), "Time to sync the log";
     wal_write_duration: Histogram("etcd_disk_wal_write_duration_seconds", exp(0.001, 2.0, 14)), "Time to write to the log, with the sync";
     wal_write_bytes: IntGauge("etcd_disk_wal_write_bytes_total"), "Bytes written to the log";
-    backend_commit_duration: Histogram("etcd_disk_backend_commit_duration_seconds", exp(0.001, 2.0, 14)), "Time to commit to the backend";
+    backend_commit_duration: Histogram("etcd_disk_backend_commit_duration_seconds", exp(0.001, 2.0, 14)), "Time to write and sync a commit to the backend";
     backend_commit_write_duration: Histogram("etcd_debugging_disk_backend_commit_write_duration_seconds", exp(0.001, 2.0, 14)), "Time to write in a commit to the backend";
     backend_snapshot_duration: Histogram("etcd_disk_backend_snapshot_duration_seconds", exp(0.01, 2.0, 17)), "Time to send a snapshot of the backend";
     backend_defrag_duration: Histogram("etcd_disk_backend_defrag_duration_seconds", exp(0.1, 2.0, 13)), "Time to defragment the backend";
@@ -156,8 +156,9 @@ metrics! {
     delete: IntCounter("etcd_mvcc_delete_total"), "Deletes applied";
     range: IntCounter("etcd_mvcc_range_total"), "Ranges executed";
     txn: IntCounter("etcd_mvcc_txn_total"), "Transactions executed";
-    db_size: IntGauge("etcd_mvcc_db_total_size_in_bytes"), "Length of the database, in bytes";
-    db_size_in_use: IntGauge("etcd_mvcc_db_total_size_in_use_in_bytes"), "Bytes of the database that are in use";
+    db_size: IntGauge("etcd_mvcc_db_total_size_in_bytes"), "Most bytes that have counted for the quota since the last defragmentation";
+    db_size_in_use: IntGauge("etcd_mvcc_db_total_size_in_use_in_bytes"), "Bytes of the database that count for the quota";
+    state_file_bytes: IntGauge("quorate_state_file_bytes"), "Length of the state file";
     db_open_read_transactions: IntGauge("etcd_mvcc_db_open_read_transactions"), "Read transactions that are open";
     hash_duration: Histogram("etcd_mvcc_hash_duration_seconds", exp(0.01, 2.0, 15)), "Time to hash the backend";
     hash_rev_duration: Histogram("etcd_mvcc_hash_rev_duration_seconds", exp(0.01, 2.0, 15)), "Time to hash the store at a revision";
@@ -176,6 +177,15 @@ metrics! {
     watch_streams: IntGauge("etcd_debugging_mvcc_watch_stream_total"), "Watch streams";
     watchers: IntGauge("etcd_debugging_mvcc_watcher_total"), "Watchers";
     slow_watchers: IntGauge("etcd_debugging_mvcc_slow_watcher_total"), "Watchers that are behind";
+
+    // The HTTP keys API.
+    v2_reads: IntCounterVec("etcd_debugging_store_reads_total", ["action"]), "Reads of the v2 API";
+    v2_reads_failed: IntCounterVec("etcd_debugging_store_reads_failed_total", ["action"]), "Reads of the v2 API that failed";
+    v2_writes: IntCounterVec("etcd_debugging_store_writes_total", ["action"]), "Writes of the v2 API";
+    v2_writes_failed: IntCounterVec("etcd_debugging_store_writes_failed_total", ["action"]), "Writes of the v2 API that failed";
+    v2_expires: IntCounter("etcd_debugging_store_expires_total"), "Nodes of the v2 API that expired while this member led";
+    v2_waits: IntCounter("etcd_debugging_store_watch_requests_total"), "Waits of the v2 API that have begun";
+    v2_waiting: IntGauge("etcd_debugging_store_watchers"), "Waits of the v2 API in progress";
 
     // Leases and users.
     lease_granted: IntCounter("etcd_debugging_lease_granted_total"), "Leases granted";
@@ -196,7 +206,8 @@ metrics! {
     peer_received_bytes: IntCounterVec("etcd_network_peer_received_bytes_total", ["From"]), "Bytes received from members";
     peer_sent_failures: IntCounterVec("etcd_network_peer_sent_failures_total", ["To"]), "Messages to members that failed";
     peer_received_failures: IntCounterVec("etcd_network_peer_received_failures_total", ["From"]), "Messages from members that failed";
-    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Round-trip time to a member";
+    peer_round_trip: HistogramVec("etcd_network_peer_round_trip_time_seconds", ["To"], exp(0.0001, 2.0, 16)), "Smoothed round-trip time to a member";
+    single_round_trip: HistogramVec("quorate_peer_round_trip_seconds", ["To"], exp(0.0001, 2.0, 16)), "Time of each round trip to a member";
     snapshot_send_success: IntCounterVec("etcd_network_snapshot_send_success", ["To"]), "Snapshots sent";
     snapshot_send_failures: IntCounterVec("etcd_network_snapshot_send_failures", ["To"]), "Snapshots that could not be sent";
     snapshot_send_inflights: IntGaugeVec("etcd_network_snapshot_send_inflights_total", ["To"]), "Snapshots being sent";
@@ -262,6 +273,7 @@ impl Metrics {
         self.compact_revision.set(-1);
         self.known_format.set(quorate_state::membership::FORMAT.into());
         self.server_version.with_label_values(&[crate::limits::SERVER_VERSION]).set(1);
+        self.v2_writes.with_label_values(&["set"]);
         for api in ["watch", "lease-keepalive"] {
             for direction in ["send", "receive"] {
                 self.stream_failures.with_label_values(&[direction, api]);

@@ -26,18 +26,19 @@ use quorate_storage::{
 
 type Hook = Mutex<Option<Box<dyn FnOnce() + Send>>>;
 
-/// A disk that runs a hook before a read or in the middle of a commit.
+/// A disk that runs a hook before a read or in the middle of a commit, or at its end.
 struct Hooked {
     disk: Arc<Lmdb>,
     full: AtomicBool,
     before_read: Hook,
     in_commit: Hook,
+    after_commit: Hook,
 }
 
 impl Hooked {
     fn new(disk: Arc<Lmdb>) -> Arc<Self> {
-        let (before_read, in_commit) = Default::default();
-        Arc::new(Self { disk, full: AtomicBool::new(false), before_read, in_commit })
+        let (before_read, in_commit, after_commit) = Default::default();
+        Arc::new(Self { disk, full: AtomicBool::new(false), before_read, in_commit, after_commit })
     }
 
     fn check_space(&self) -> Result<()> {
@@ -63,7 +64,7 @@ impl Durable for Hooked {
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
         self.check_space()?;
         call(&self.in_commit);
-        self.disk.commit(fill)
+        self.disk.commit(fill).inspect(|()| call(&self.after_commit))
     }
 
     fn sizes(&self) -> Result<Sizes> {
@@ -564,4 +565,24 @@ fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
     let has = |bytes: &[u8], value: &[u8]| bytes.windows(value.len()).any(|window| window == value);
     let with_data: Vec<_> = files.filter(|bytes| has(bytes, b"value 3")).collect();
     assert!(matches!(&with_data[..], [file] if !has(file, b"value 1")));
+}
+
+#[test]
+fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
+    let world = World::new();
+    let (mut flusher, _) = world.flusher();
+    let clock = Arc::new(quorate_testing::SimulatedClock::new(crate::clock::now(), 0));
+    flusher.clock = Clock::Custom(Arc::clone(&clock) as _);
+    let takes = |seconds| -> Option<Box<dyn FnOnce() + Send>> {
+        let clock = Arc::clone(&clock);
+        Some(Box::new(move || clock.set(clock.now() + Duration::from_secs(seconds), 0)))
+    };
+    let mut on_disk = flusher.on_disk().unwrap();
+    for (indexes, commits, seconds) in [(1..=10, 1, 2), (11..=2100, 3, 4)] {
+        world.apply(indexes.map(|index| put(index, "key")));
+        (*world.hooked.in_commit.lock(), *world.hooked.after_commit.lock()) = (takes(100), takes(2));
+        flusher.flush(&mut on_disk).unwrap();
+        let metric = &flusher.metrics.backend_commit_duration;
+        assert_eq!((metric.get_sample_count(), metric.get_sample_sum() as u64), (commits, seconds));
+    }
 }
