@@ -63,7 +63,7 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let directories = open_directories(&dir, ids.member_id)?.announced();
     tracing::error!(
         reason,
-        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`",
+        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`, in etcd mode after `quorate migrate finish`",
         ids.member_id
     );
 

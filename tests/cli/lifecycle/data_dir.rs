@@ -4,10 +4,19 @@ use std::{fs, io::Read, path::Path};
 
 use flate2::read::GzDecoder;
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseLeasesRequest, MemberAddRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    request_op::Request, response_op::Response,
+    AuthUserChangePasswordRequest, LeaseGrantRequest, LeaseLeasesRequest, MemberAddRequest, PutRequest, RangeRequest, RequestOp,
+    TxnRequest, request_op::Request, response_op::Response,
 };
-use quorate_storage::data_dir::DataDir;
+use quorate_raft::{LogEntry, LogKind, LogStore, LogWrite};
+use quorate_state::{
+    apply::{Command, Proposal},
+    auth::AuthCommand,
+};
+use quorate_storage::{
+    backend::{Durable, Table, table::meta},
+    data_dir::DataDir,
+    wal::EngineLog,
+};
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand, auth, blocking::quorate, command, http, migration::text, put, wait_until,
@@ -88,12 +97,43 @@ async fn logins_and_expiries_in_etcd_mode_leave_the_way_back_open() {
         leases.into_inner().leases.iter().all(|lease| lease.id != 77)
     })
     .await;
+    cluster.members[0].terminate().await;
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    assert_eq!(auth::refused(clients.kv.put(auth::with_token(&token, auth::put("k"))).await), auth::BAD_TOKEN, "as in etcd");
     auth::log_in(&mut clients, "root").await;
     cluster.members[0].kill();
     for _ in 0..2 {
         quorate(&["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]);
     }
     assert!(cluster.members[0].data_dir.join(WAL).exists());
+}
+
+/// etcd 3.4 would stop at the entry, or set an empty password.
+#[tokio::test]
+async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
+    let attributes = Command::MemberAttributes(Default::default());
+    let password = AuthUserChangePasswordRequest { hashed_password: "aGFzaA==".into(), ..Default::default() };
+    for (version, command) in [
+        ("3.4.0", attributes),
+        ("3.4.0", Command::Auth(AuthCommand::UserChangePassword(password))),
+        ("3.7.0", Command::Downgrade(Default::default())),
+    ] {
+        let mut cluster = on_etcds_files(&[]);
+        cluster.members[0].restart().await;
+        cluster.members[0].terminate().await;
+        let dir = DataDir::open(&cluster.members[0].data_dir, None).unwrap();
+        dir.open_state().unwrap().commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes())).unwrap();
+        let log = EngineLog::open(dir.log()).unwrap();
+        let (last, data) = (log.state().unwrap().last, Proposal { id: 1, author: Default::default(), command }.encode());
+        let entry =
+            LogEntry { index: last.index + 1, term: last.term, kind: LogKind::Proposal, data, context: Default::default() };
+        log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
+        drop((log, dir));
+        assert!(
+            run(&cluster, &["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]).await.contains("SIGTERM")
+        );
+    }
 }
 
 /// etcd 3.5 and 3.6 would report the error, and apply the put on all other members.
@@ -167,7 +207,7 @@ async fn interrupted_first_start_begins_anew_with_other_flags() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let dir = DataDir::open(&cluster.members[0].data_dir, None).unwrap();
     drop(dir.open_state().unwrap());
-    quorate_raft::bootstrap(&quorate_storage::wal::EngineLog::open(dir.log()).unwrap(), vec![(7, "other".into())]).unwrap();
+    quorate_raft::bootstrap(&EngineLog::open(dir.log()).unwrap(), vec![(7, "other".into())]).unwrap();
     drop(dir);
     cluster.members[0].restart().await;
 }

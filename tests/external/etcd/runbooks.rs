@@ -350,6 +350,32 @@ async fn neither_program_serves_beside_the_other_or_on_its_files() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_other_data_stops_itself_without_an_alarm() {
+    let etcd = ServerCommand::from_line(text(&programs::etcd_release(ETCD_RELEASES[2]).await.join("etcd")));
+    let mut cluster = Cluster::start_with(&etcd, 3, &[]).await;
+    let mut clients = cluster.clients().await;
+    clients.kv.put(PutRequest { value: "the-right-value".into(), ..auth::put("k") }).await.unwrap();
+    for member in &cluster.members {
+        Clients::to(&member.endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
+    }
+    let members = &mut cluster.members;
+    for member in &mut *members {
+        member.terminate().await;
+        member.add_flags(&["--compact-hash-check-time=1s"]);
+    }
+    // etcd's database has no checksums.
+    let path = members[0].data_dir.join("member/snap/db");
+    let database = fs::read(&path).unwrap();
+    fs::write(path, regex::bytes::Regex::new("the-right-value").unwrap().replace_all(&database, b"the-wrong-value")).unwrap();
+    // Two members cannot tell which of them is right.
+    start(&mut members[..2], &ServerCommand::under_test()).await;
+    start(&mut members[2..], &ServerCommand::under_test()).await;
+    wait_until("the member stops serving", async || members[0].log_text().contains("this member is damaged")).await;
+    let mut clients = Clients::to(&members[1].endpoint()).await;
+    wait_until("the others accept writes", async || clients.kv.put(auth::put("k")).await.is_ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn founder_that_never_ran_as_etcd_joins_the_converted_cluster() {
     each_run(async |programs| {
         let mut cluster = Cluster::prepare(&programs.etcd, 3, &FLAGS);
@@ -383,7 +409,7 @@ async fn v2_keys_are_refused_until_they_are_deleted() {
         write_randomly(&mut Clients::to(&endpoint).await, 1, 300).await;
         members[0].terminate().await;
         let refused = failure(&mut members[0], &ServerCommand::under_test()).await;
-        assert!(refused.contains("keys of the v2 API, such as /app/old"), "{refused}");
+        assert!(refused.contains("data of the v2 API, such as the key /app/old"), "{refused}");
         start(members, &etcd).await;
         v2("DELETE").await;
         members[0].terminate().await;

@@ -33,10 +33,12 @@ pub enum BackupError {
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk. The directory is still etcd's")]
     OtherHash { found: u32, expected: u32 },
     #[error(
-        "{path} is not in etcd mode, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \
+        "{path} is not in etcd mode, or is leaving it, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \
          etcd cluster"
     )]
     NotInEtcdMode { path: String },
+    #[error("the log in {path} has entries that etcd cannot take over; start the cluster once more, and stop it with SIGTERM")]
+    NeedsCleanStop { path: String },
     #[error("{path} is used by a running server; stop it first")]
     InUse { path: String },
     #[error("{path} has no storage version; run etcd 3.5 on it first")]

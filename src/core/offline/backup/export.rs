@@ -26,8 +26,10 @@ use crate::offline::{
     new_cluster::NewCluster,
     recovery::{DataPaths, disk_space, survivor::Survivor},
 };
-use quorate_raft::{AppliedState, HardState, LogPoint, LogStore};
+use quorate_raft::{AppliedState, HardState, LogEntry, LogPoint, LogStore};
 use quorate_state::{
+    apply::{Command, Proposal},
+    auth::AuthCommand,
     etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, export_member, v2_store},
     membership::Membership,
 };
@@ -134,6 +136,9 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
     let members = Membership::load(disk.as_ref())?;
     let tail = if start.index < last { member.log.entries(start.index + 1, last + 1, u64::MAX)? } else { Vec::new() };
     let log_bytes = tail.iter().map(|entry| 2 * entry.weight() as u64).sum::<u64>() + ETCD_LOG_FILE_BYTES;
+    if members.is_etcd_mode() && tail.iter().any(|entry| must_be_applied_here(entry, &members)) {
+        return Err(BackupError::NeedsCleanStop { path: root.display().to_string() });
+    }
     // The entry that ends etcd mode may be in the log, and may be committed.
     let entries = tail.into_iter().map(to_etcd_entry).collect::<Option<_>>().filter(|_| members.is_etcd_mode());
     let entries = entries.ok_or_else(|| BackupError::NotInEtcdMode { path: root.display().to_string() })?;
@@ -147,6 +152,21 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
         write_log(&log, &members, &state_dir(root), &wal)
     })?;
     Ok(Exported::Member { id: member_id, cluster_version: members.cluster_version().map(str::to_owned) })
+}
+
+/// Whether an entry must not be left to etcd. An older etcd does not start before a downgrade is
+/// applied. etcd 3.4 stops at attributes and versions in this form, and takes a hashed password for an empty one.
+fn must_be_applied_here(entry: &LogEntry, members: &Membership) -> bool {
+    match Proposal::decode(entry.data.clone()).map(|proposal| proposal.command) {
+        Ok(Command::Downgrade(_)) => true,
+        Ok(Command::Auth(AuthCommand::UserAdd(user))) => members.is_before("3.5") && !user.hashed_password.is_empty(),
+        Ok(Command::Auth(AuthCommand::UserChangePassword(user))) => members.is_before("3.5") && !user.hashed_password.is_empty(),
+        // Entries of etcd 3.4 itself have no header.
+        Ok(Command::MemberAttributes(_) | Command::ClusterVersion(_)) => {
+            members.is_before("3.5") && Proposal::id_of(&entry.data).is_some()
+        }
+        _ => false,
+    }
 }
 
 /// Creates `member.part` with its folders, and removes that of an interrupted attempt.

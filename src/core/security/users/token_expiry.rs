@@ -41,6 +41,8 @@ struct State {
     /// When this member had applied which index, the oldest first.
     marks: VecDeque<(Instant, u64)>,
     in_use: BTreeSet<TokenDigest>,
+    /// See [`TokenExpiry::end_until`].
+    ended_until: u64,
     /// When tokens were last renewed for this member alone.
     renewed_here: BTreeMap<TokenDigest, Instant>,
 }
@@ -68,6 +70,12 @@ impl TokenExpiry {
         state.renewed_here.retain(|_, renewed| now < *renewed + self.expires_after);
     }
 
+    /// Ends the tokens of all entries up to `index`. In etcd mode no entry deletes expired tokens, so
+    /// a member that starts must not trust earlier ones. etcd forgets them too.
+    pub(crate) fn end_until(&self, index: u64) {
+        self.state.lock().ended_until = index;
+    }
+
     /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
     pub(crate) fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
         self.state.lock().renewed_here.extend(tokens.into_iter().map(|digest| (digest, now)));
@@ -80,7 +88,7 @@ impl TokenExpiry {
 
     fn expired_in(&self, state: &State, now: Instant) -> u64 {
         let old = state.marks.iter().take_while(|(marked, _)| *marked + self.expires_after <= now);
-        old.last().map_or(0, |(_, index)| *index)
+        old.last().map_or(0, |(_, index)| *index).max(state.ended_until)
     }
 
     /// Returns whether a token is still valid, and queues it for renewal if that is due. `renewed`

@@ -85,6 +85,10 @@ impl Comparison {
     pub(crate) async fn run_incremental(self, interval: Duration) {
         let store = &self.server.state.store;
         let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
+        if self.server.state.is_etcd_mode() {
+            // Members of etcd may have differed, and the check at the start may have had no quorum.
+            checked -= REVISIONS_AT_START;
+        }
         let mut previous = checked;
         loop {
             self.server.clock.sleep(interval).await;
@@ -117,7 +121,8 @@ impl Comparison {
     }
 
     fn is_responsible(&self) -> bool {
-        self.server.is_leader() && !self.server.node.status().is_alone
+        // etcd has no alarm that excludes one member. So in etcd mode each member checks itself.
+        (self.server.is_leader() || self.server.state.is_etcd_mode()) && !self.server.node.status().is_alone
     }
 
     fn changes_after(&self, revision: i64) -> HashScope {
@@ -138,7 +143,11 @@ impl Comparison {
         };
         for member in &members {
             tracing::error!(member_id = format!("{member:x}"), ?scope, "{text}");
-            self.server.set_alarm(kind, AlarmAction::Activate, *member).await;
+            if !self.server.state.is_etcd_mode() {
+                self.server.set_alarm(kind, AlarmAction::Activate, *member).await;
+            } else if *member == self.server.identity.member_id {
+                (self.server.on_fault)(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
+            }
         }
         members.is_empty()
     }

@@ -27,6 +27,9 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
     }
     // A new cluster has its format before it serves its first client, if all members run.
     raise_format(server).await;
+    if server.state.is_etcd_mode() {
+        server.auth.token_expiry.end_until(server.progress.index());
+    }
     // This member does not know how old the existing tokens are, and other members may soon expire
     // them. After this mark, each of them is renewed at its first use here.
     server.auth.token_expiry.mark_applied(server.progress.index(), server.clock.now());

@@ -3,13 +3,15 @@
 //! A token consists of sixteen letters, a dot, and the index of the log entry that issued it.
 //! Members store only a digest of the letters. So neither the log nor a copy of the data contains a
 //! usable token. Since the entry is replicated, a token is valid on every member that has applied
-//! it, also after restarts and elections. In etcd mode the log has the letters, as etcd's log does.
+//! it, also after restarts and elections.
 //!
 //! **Expiry.** Neither this module nor the log has a clock. A token has the index of the entry that
 //! last renewed it. Each member measures the age of entries with a monotonic clock
 //! (`security/users/token_expiry`). So a member with a wrong date ends no login. A login names
 //! tokens that have expired on the member that handles it. They are deleted, unless they were
 //! renewed meanwhile.
+//!
+//! **Etcd mode** has etcd's logins instead. Their entries have the letters, and delete no expired tokens.
 //!
 //! **Limits.** At [`TOKENS_OF_USER_MAX`] a new token replaces the user's token that was renewed
 //! longest ago. At [`TOKENS_MAX`] it replaces the token of any user that was renewed longest ago.

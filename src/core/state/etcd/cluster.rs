@@ -9,6 +9,7 @@
 //! /0/removed_members/ID
 //! /0/version
 //! /1/...                         the keys of the v2 API
+//! /2/users/...                   its users
 //! ```
 //!
 //! Source: etcd 3.5, `server/etcdserver/api/membership/store.go`.
@@ -87,7 +88,7 @@ pub fn v2_store(members: &Membership) -> Vec<u8> {
 /// and is called only if the cluster still uses one.
 ///
 /// # Errors
-/// [`EtcdFileError::V2Keys`] if the v2 API has keys, or the log may add one.
+/// [`EtcdFileError::V2Keys`] if the v2 API has keys or users, or the log may add one.
 pub fn read_cluster(
     file: &Database<impl ReadAt>,
     log: &EtcdLog,
@@ -174,5 +175,7 @@ fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
             _ => {}
         }
     }
-    paths.iter().find_map(|path| path.strip_prefix("/1/")).map_or(Ok(()), |key| Err(EtcdFileError::V2Keys(key.to_owned())))
+    let key = paths.iter().find_map(|path| path.strip_prefix("/1/")).map(|key| format!("the key /{key}"));
+    let user = || paths.iter().find_map(|path| path.strip_prefix("/2/users/")).map(|user| format!("the user {user}"));
+    key.or_else(user).map_or(Ok(()), |found| Err(EtcdFileError::V2Keys(found)))
 }

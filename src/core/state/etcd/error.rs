@@ -17,8 +17,8 @@ pub enum EtcdFileError {
     #[error("its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate")]
     Newer(String),
     #[error(
-        "it has keys of the v2 API, such as /{0}, which cannot be converted. Start etcd with --enable-v2, copy these keys if you \
-         need them, and delete them. If they are gone already, also give it --snapshot-count=1"
+        "it has data of the v2 API, such as {0}, which cannot be converted. Start etcd with --enable-v2, copy the keys that you \
+         need, and delete all v2 keys and users. If they are gone already, also give it --snapshot-count=1"
     )]
     V2Keys(String),
     #[error("its v2 store, which lists the members, is missing or damaged; use another member")]
