@@ -225,6 +225,11 @@ impl ServerConfig {
         data_dir::is_used(&self.data_dir) || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref())
     }
 
+    /// Returns the peer URLs of the other members in `initial_cluster`.
+    pub(crate) fn other_initial_urls(&self) -> Vec<String> {
+        self.initial_cluster.iter().filter(|other| other.name != self.name).flat_map(|other| other.peer_urls.clone()).collect()
+    }
+
     /// Returns the shortest TTL of a lease: 1.5 election timeouts in whole heartbeats, rounded up to
     /// seconds. Source: etcd 3.7, `server/etcdserver/server.go`.
     pub(crate) fn lease_ttl_secs_min(&self) -> i64 {

@@ -35,7 +35,7 @@ pub(crate) type SaveDirectories = Box<dyn Fn(&DirectoryIds) -> Result<(), String
 
 /// The key under which the cluster's origin is stored among the directory ids. No member has the id
 /// 0.
-const CLUSTER: u64 = 0;
+pub(crate) const CLUSTER: u64 = 0;
 
 /// Number of members that are remembered. Each replaced member adds one, because member ids are not
 /// reused.

@@ -63,10 +63,14 @@ impl Interceptor for Introduction {
     }
 }
 
-/// Returns the cluster of the member that has sent a request, be it one of ours or an etcd.
-pub(crate) fn cluster_of_caller(headers: &http::HeaderMap) -> Option<u64> {
-    let read = |name, radix| u64::from_str_radix(headers.get(name)?.to_str().ok()?, radix).ok();
-    read(CLUSTER_ID, 10).or_else(|| read("x-etcd-cluster-id", 16))
+/// Returns whether a request of a member, be it one of ours or an etcd, is for this cluster or this member.
+pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
+    let has =
+        |name, radix, id| headers.get(name).and_then(|value| u64::from_str_radix(value.to_str().ok()?, radix).ok()) == Some(id);
+    has(CLUSTER_ID, 10, ids.cluster_id)
+        || has(TO, 10, ids.member_id)
+        || has("x-etcd-cluster-id", 16, ids.cluster_id)
+        || has("x-raft-to", 16, ids.member_id)
 }
 
 /// Returns whether the caller accepts messages in the response to its stream.

@@ -77,9 +77,9 @@ pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest pause between two attempts.
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Longest pause while the peer's port is closed, as in etcd. A member that starts without its data
+/// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its data
 /// waits for such a call before it begins a new cluster.
-pub(crate) const RETRY_PAUSE_REFUSED: Duration = Duration::from_millis(100);
+pub(crate) const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
 /// A link that was up for this long resets the retry pause to [`RETRY_PAUSE_MIN`].
 pub(crate) const LINK_STABLE_AFTER: Duration = Duration::from_secs(2);
 /// Idle time after which the caller of a connection sends a ping.

@@ -30,7 +30,7 @@ use super::{
     introduction::OTHER_CLUSTER,
     limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
-        REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_REFUSED,
+        REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
     },
     message_type::{Route, check, is_urgent, route},
     queue::{Outgoing, PushError, Queue},
@@ -183,9 +183,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                 match &error {
                     DialError::Removed { by_voter, .. } => inbound.removal_reported(peer.id, *by_voter),
                     DialError::OtherDirectories { disagreement, .. } => inbound.directories_compared(peer.id, Err(disagreement)),
-                    DialError::Connect { reason, .. } if reason.contains("Connection refused") => {
-                        pause = pause.min(RETRY_PAUSE_REFUSED)
-                    }
+                    DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
                     _ => {}
                 }
                 on_failed(&peer, stream, &error, &*inbound);

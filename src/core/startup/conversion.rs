@@ -33,7 +33,12 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
     let etcd = run_blocking(move || EtcdMember::open(&source)).await?;
     // A forced new cluster has no other members.
     if !config.force_new_cluster {
-        refuse_etcd_peers(config, &etcd.peer_urls()).await?;
+        let mut urls = etcd.peer_urls();
+        if urls.is_empty() && config.join_existing {
+            // The member may never have received the list of members.
+            urls = config.other_initial_urls();
+        }
+        refuse_etcd_peers(config, &urls).await?;
     }
     tracing::info!(data_dir = %config.data_dir.display(), "converting the files of etcd");
     let (paths, name, mut logged) = (paths_of(config), config.name.clone(), now());

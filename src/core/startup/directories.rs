@@ -3,16 +3,18 @@
 use std::sync::Arc;
 
 use super::error::ServeError;
-use crate::peer::{Directories, DirectoryIds};
+use crate::peer::{CLUSTER, Directories, DirectoryIds};
 use quorate_storage::data_dir::DataDir;
 
 /// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
 /// version, gets one now.
-pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64) -> Result<Directories, ServeError> {
+///
+/// `origin` is that of a converted cluster. A founder that begins without its data then cannot agree on another.
+pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64, origin: Option<u64>) -> Result<Directories, ServeError> {
     let known = match dir.directories()? {
         Some(known) => known,
         None => {
-            let first = DirectoryIds::from([(own, random())]);
+            let first = [(own, random())].into_iter().chain(origin.map(|origin| (CLUSTER, origin))).collect();
             dir.set_directories(&first)?;
             first
         }

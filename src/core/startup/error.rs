@@ -133,11 +133,11 @@ pub enum JoinError {
     )]
     AddedToExisting { name: String, asked: String, cluster_id: u64 },
     #[error(
-        "member {id:x} has already been bootstrapped: other members of cluster {cluster_id:x} call it, but --data-dir={data_dir} is \
+        "member {id:x} has already been bootstrapped: other members of its cluster call it, but --data-dir={data_dir} is \
          empty. Put the data directory back, or replace the member (`quorate member replace`). To begin an empty cluster, stop the \
          other members first"
     )]
-    StillCalled { id: u64, cluster_id: u64, data_dir: String },
+    StillCalled { id: u64, data_dir: String },
 }
 
 impl JoinError {

@@ -239,9 +239,9 @@ async fn open_for_clients(
     publish(&server, config.name.clone(), config.advertise_client_urls.clone()).await;
     if server.state.is_etcd_mode() {
         tracing::info!("the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`");
-    } else if let Err(error) =
-        outbox.directories().set_origin(agree_on_origin(&server, outbox.directories().own_id()).await).await
-    {
+    }
+    let origin = agree_on_origin(&server, outbox.directories().own_id()).await;
+    if let Err(error) = outbox.directories().set_origin(origin).await {
         return (server.on_fault)(format!("this member does not belong to its cluster: {error}"));
     }
     if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {

@@ -84,6 +84,11 @@ pub(crate) fn open_or_create(
     let (identity, seeds) = match stored {
         Some(stored) => {
             check_same_member(config, &stored, &state.members.read())?;
+            // Only `snap` and `wal` were replaced, by those of a restore with other ids.
+            if found.start == found.last && found.last.term == FIRST_TERM && state.members.read().get(stored.member_id).is_none()
+            {
+                return Err(DataDirError::OtherState { path: config.data_dir.display().to_string() }.into());
+            }
             dir.upgrade_layout(&stored)?;
             (Identity { cluster_id: stored.cluster_id, member_id: stored.member_id }, Vec::new())
         }

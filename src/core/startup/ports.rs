@@ -132,12 +132,12 @@ impl BoundPorts {
         early::answer(&all, Versions::Http1, status).await
     }
 
-    /// Waits until a member of this cluster calls at a peer port.
-    pub(crate) async fn called_by(&self, cluster_id: u64) {
+    /// Waits until another member calls this member or this cluster at a peer port.
+    pub(crate) async fn called(&self, ids: peer::Ids) {
         let (called, peers) = (CancellationToken::new(), self.peers.iter().collect::<Vec<_>>());
         let report = called.clone();
         let status = move |request: &Request<_>| {
-            if peer::cluster_of_caller(request.headers()) == Some(cluster_id) {
+            if peer::is_call_for(request.headers(), ids) {
                 report.cancel();
             }
             StatusCode::SERVICE_UNAVAILABLE

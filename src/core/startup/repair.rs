@@ -60,7 +60,7 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
     let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
-    let directories = open_directories(&dir, ids.member_id)?.announced();
+    let directories = open_directories(&dir, ids.member_id, None)?.announced();
     tracing::error!(
         reason,
         "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`, in etcd mode after `quorate migrate finish`",

@@ -184,7 +184,8 @@ impl RunningMember {
         let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls)
             .with_source_address(config.peer_source_address)
             .with_election_timeout(config.election_timeout);
-        let directories = open_directories(&dir, identity.member_id)?;
+        let origin = state.is_etcd_mode().then(|| state.members.read().origin()).flatten();
+        let directories = open_directories(&dir, identity.member_id, origin)?;
         let outbox = Arc::new(outbox.with_tls(member_tls.peer_calls.clone()).with_directories(directories));
         let known = peers_of(&state.members.read(), identity.member_id, &seeds);
         outbox.set_peers(known);

@@ -76,6 +76,8 @@ pub enum DataDirError {
     Newer { path: String, found: u32, known: u32 },
     #[error("data directory {path} belongs to member {stored:x} ({stored_name}), not to {given:x}; choose another --data-dir")]
     OtherMember { path: String, stored: u64, stored_name: String, given: u64 },
+    #[error("the state in {path} belongs to another member than its identity; replace the whole folder `member`")]
+    OtherState { path: String },
     #[error("data directory {path} holds the files of an etcd member; `quorate serve` converts them")]
     Etcd { path: String },
     #[error(

@@ -53,8 +53,9 @@ async fn run(cluster: &Cluster, args: &[&str]) -> String {
 #[tokio::test]
 async fn etcd_mode_refuses_what_etcd_lacks_until_it_is_finished() {
     let mut cluster = on_etcds_files(&[]);
-    cluster.members[0].restart().await;
     let (data, endpoint) = (cluster.members[0].data_dir.clone(), cluster.members[0].endpoint());
+    fs::write(data.join("member/snap/backup.db"), "a file of the operator").unwrap();
+    cluster.members[0].restart().await;
     let kept = data.join("member/etcd-backup");
     assert!(kept.join("snap/db").exists() && !data.join(WAL).exists());
     assert!(run(&cluster, &["status"]).await.contains("In etcd mode with cluster version 3.7.0"));
@@ -77,6 +78,7 @@ async fn etcd_mode_refuses_what_etcd_lacks_until_it_is_finished() {
         assert!(run(&cluster, &["migrate", "export", "--in-place", text(&data)]).await.contains("is not in etcd mode"));
         cluster.members[0].restart().await;
         wait_until("etcd's files are removed", async || !kept.exists()).await;
+        assert!(data.join("member/snap/backup.db").exists());
         assert!(!run(&cluster, &quota).await.contains("Error"));
         assert!(v2_put().await.0 < 300);
         assert_eq!(run(&cluster, &["get", "!v2/d/x", "--print-value-only"]).await, "v\n");
@@ -166,6 +168,15 @@ async fn part_of_etcds_files_is_never_taken_for_a_new_member() {
 }
 
 #[tokio::test]
+async fn raft_snapshot_of_etcd_is_never_taken_for_a_new_member() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let snap = cluster.members[0].data_dir.join("member/snap");
+    fs::create_dir_all(&snap).unwrap();
+    fs::write(snap.join("0000000000000002-0000000000000009.snap"), "").unwrap();
+    assert!(failure(&mut cluster.members[0]).await.contains("it has no member/snap/db"));
+}
+
+#[tokio::test]
 async fn part_of_own_files_is_never_taken_for_a_new_member() {
     for lost in [&["identity", "snap"][..], &["identity", "wal"], &["identity", "snap", "wal"], &["snap"], &["wal"]] {
         let mut cluster = Cluster::single().await;
@@ -225,7 +236,7 @@ async fn emptied_first_member_does_not_begin_a_second_cluster() {
     fs::remove_dir_all(cluster.members[0].data_dir.join("member")).unwrap();
     // The member waits for a number of heartbeats.
     cluster.members[0].add_flags(&["--heartbeat-interval=10000", "--election-timeout=50000"]);
-    assert!(failure(&mut cluster.members[0]).await.contains("other members of cluster"));
+    assert!(failure(&mut cluster.members[0]).await.contains("other members of its cluster"));
     assert!(!cluster.members[0].data_dir.join("member").exists());
 }
 
@@ -256,6 +267,8 @@ async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start()
     assert!(failure(&mut cluster.members[0]).await.contains("holds two members"));
     fs::remove_dir_all(data.join("member")).unwrap();
 
+    let wal = format!("--wal-dir={}", cluster.dir().join("wal").display());
+    cluster.members[0].add_flags(&[&wal]);
     cluster.members[0].restart().await;
     assert_eq!(run(&cluster, &["get", "k", "--print-value-only"]).await, "v\n");
     assert_eq!(fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>(), ["member"]);

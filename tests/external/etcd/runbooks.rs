@@ -393,6 +393,30 @@ async fn founder_that_never_ran_as_etcd_joins_the_converted_cluster() {
     .await;
 }
 
+/// The first entries of the empty founder look like those of the restored ones. etcd would serve without the data.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn empty_founder_does_not_serve_beside_restored_ones() {
+    let etcdutl = programs::etcd_release(ETCD_RELEASES[2]).await.join("etcdutl");
+    let source = Cluster::single().await;
+    let snapshot = source.dir().join("snapshot");
+    source.clients().await.kv.put(auth::put("k")).await.unwrap();
+    quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &source.members[0].endpoint()]);
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    let members = &mut cluster.members;
+    members[2].start();
+    wait_until("the founder has begun", async || members[2].data_dir.join("member/identity").exists()).await;
+    members[..2].iter().for_each(|member| restore(&etcdutl, &snapshot, member, &member.data_dir, &[]));
+    start(&mut members[..2], &ServerCommand::under_test()).await;
+    // It catches up by a snapshot, or stops.
+    match members[2].ready().await {
+        Ok(()) => assert_eq!(
+            Clients::to(&members[2].endpoint()).await.kv.range(auth::range("k", "")).await.unwrap().into_inner().count,
+            1
+        ),
+        Err(log) => assert!(log.contains("does not belong to its cluster"), "{log}"),
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn v2_keys_are_refused_until_they_are_deleted() {
     let etcd = ServerCommand::from_line(text(&programs::etcd_release(ETCD_RELEASES[0]).await.join("etcd")));

@@ -22,7 +22,7 @@ use quorate_storage::{
     backend::{Durable, Lmdb},
     data_dir::{
         DataDir,
-        etcd_files::{check_no_own_files, etcd_log_dir, etcd_log_files, has_etcd_files},
+        etcd_files::{bytes_to_copy, check_no_own_files, has_etcd_files, has_etcd_log_or_snapshot},
         paths::state_file,
     },
     wal::EngineLog,
@@ -40,7 +40,7 @@ pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
         return Ok(false);
     }
     check_no_own_files(root, wal_dir)?;
-    if etcd_log_dir(root, wal_dir).is_some() || !is_unused(&open(&database, false)?).map_err(at(&database))? {
+    if has_etcd_log_or_snapshot(root, wal_dir) || !is_unused(&open(&database, false)?).map_err(at(&database))? {
         return Ok(true);
     }
     fs::remove_file(&database).map(|()| false).map_err(io_at(&database))
@@ -52,9 +52,7 @@ pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
 /// # Errors
 /// If the data is damaged or the disk lacks space. The directory is still etcd's then.
 pub fn convert(etcd: EtcdMember, paths: &DataPaths, name: &str, progress: &mut dyn FnMut(u64, u64)) -> Result<(), BackupError> {
-    // The files in `--wal-dir` are copied if they are on another file system.
-    let copied = paths.wal_dir.as_deref().map(etcd_log_files).transpose()?.unwrap_or_default();
-    etcd.check_space(paths, copied.iter().filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum())?;
+    etcd.check_space(paths, bytes_to_copy(&paths.data_dir, paths.wal_dir.as_deref())?)?;
     let dir = DataDir::begin_conversion(&paths.data_dir, paths.wal_dir.as_deref())?;
     let mut fill = || {
         let state = write_state(&etcd, &dir, progress)?;
@@ -72,7 +70,10 @@ fn write_state(etcd: &EtcdMember, dir: &DataDir, progress: &mut dyn FnMut(u64, u
     let (path, total) = (dir.new_state_path(), etcd.database.bytes());
     let state = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
-    let expected = import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)).map_err(at(&etcd.path))?;
+    // A member that was killed during its first start may lack buckets.
+    let mut fill =
+        |is_unused| if is_unused { Ok(0) } else { import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)) };
+    let expected = is_unused(&etcd.database).and_then(&mut fill).map_err(at(&etcd.path))?;
     Extensions::read(&etcd.database).map_err(at(&etcd.path))?.add_to(&(state.clone() as _))?;
     etcd.begin_log(Arc::clone(&state))?.flush()?;
     let found = records_hash(state.read()?.as_ref())?;
@@ -90,7 +91,7 @@ fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), BackupError> {
     for entries in etcd.entries.chunks(ENTRIES_PER_WRITE) {
         log.write(&[LogWrite { entries: entries.to_vec(), ..LogWrite::default() }])?;
     }
-    // etcd writes the commit index later than the database.
-    let hard_state = Some(HardState { commit: old.commit.max(start.index), ..old });
+    // etcd writes the commit index later than the database. A log without a term would count as lost.
+    let hard_state = Some(HardState { term: old.term.max(1), vote: old.vote, commit: old.commit.max(start.index) });
     Ok(log.write(&[LogWrite { hard_state, ..LogWrite::default() }])?)
 }

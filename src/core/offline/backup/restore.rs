@@ -90,6 +90,6 @@ fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), BackupError> {
     replay.apply(etcd.entries.clone())?;
     replay.flush()?;
     clear(state.as_ref(), Table::Token)?;
-    let rows = [meta::ETCD_MODE, meta::CLUSTER_VERSION, meta::DOWNGRADE];
+    let rows = [meta::ETCD_MODE, meta::CLUSTER_ORIGIN, meta::CLUSTER_VERSION, meta::DOWNGRADE];
     Ok(state.commit(&mut |batch| rows.iter().try_for_each(|row| batch.delete(Table::Meta, row)))?)
 }

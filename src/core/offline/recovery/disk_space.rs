@@ -48,8 +48,8 @@ pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
     let log = log_dir(root, to.wal_dir.as_deref());
     let reclaimable = |folder: &Path| if is_unfinished(root) { bytes_in(folder) } else { Ok(0) };
     let demands = [
-        demand(root, reclaimable(&state_dir(root))?, state + STATE_RESERVE_BYTES)?,
-        demand(to.wal_dir.as_deref().unwrap_or(root), reclaimable(&log)?, LOG_BYTES)?,
+        demand(&state_dir(root), reclaimable(&state_dir(root))?, state + STATE_RESERVE_BYTES)?,
+        demand(&log, reclaimable(&log)?, LOG_BYTES)?,
     ];
     check_each_file_system(&demands)
 }
@@ -181,7 +181,7 @@ mod tests {
         let to = DataPaths { data_dir: root.path().join("deep/data"), wal_dir: Some(root.path().join("deep/log")) };
         assert!(check(&to, 0).is_ok());
         let full = check(&to, u64::MAX / 2).unwrap_err();
-        assert!(matches!(&full, RecoveryError::NoSpace { path, .. } if path.ends_with("deep/data")), "{full}");
+        assert!(matches!(&full, RecoveryError::NoSpace { path, .. } if path.ends_with("deep/data/member/snap")), "{full}");
         assert_eq!(nearest_existing(&to.data_dir).unwrap(), root.path().canonicalize().unwrap());
     }
 }

@@ -68,8 +68,7 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
         Ok(tls) => tls,
         Err(error) => return Round { failures: vec![error.to_string()], ..Round::default() },
     };
-    let others = config.initial_cluster.iter().filter(|other| other.name != config.name);
-    let urls: Vec<String> = others.flat_map(|other| other.peer_urls.clone()).collect();
+    let urls = config.other_initial_urls();
     let answers =
         join_all(urls.iter().map(|url| peer::ask_cluster(url, member, limit, tls.as_ref(), config.peer_source_address))).await;
     let mut round = Round::default();

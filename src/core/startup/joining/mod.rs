@@ -30,7 +30,7 @@ use super::{
     ports::BoundPorts,
 };
 use crate::{
-    config::{ClusterSource, ServerConfig, SrvDiscovery},
+    config::{ClusterSource, ListenAddress, ListenUrl, ServerConfig, SrvDiscovery},
     peer,
     server::Identity,
 };
@@ -48,8 +48,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// Determines the identity of a member with a new data directory, and its cluster.
 pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
     let listed = listed(config).await?;
-    let others = listed.initial_cluster.iter().filter(|other| other.name != config.name);
-    let urls: Vec<_> = others.flat_map(|other| other.peer_urls.clone()).collect();
+    let urls = listed.other_initial_urls();
     let found = async {
         if config.join_existing {
             return Ok(join(&listed).await?);
@@ -70,18 +69,22 @@ pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) ->
     etcd.map_or(Ok(()), |(url, _)| Err(ServeError::PeerRunsEtcd { url: url.clone() }))
 }
 
-/// Refuses to start a cluster with one member while members of a cluster with the same id call it.
+/// Refuses to start a cluster with one member while the members of an earlier one call it.
 ///
 /// The first member of a cluster often keeps the flags of its first start, which name no other
 /// member. Without its data it would serve an empty store beside the others.
 pub(crate) async fn refuse_running_cluster(config: &ServerConfig, own: Identity, ports: &BoundPorts) -> Result<(), JoinError> {
-    let (id, cluster_id, data_dir) = (own.member_id, own.cluster_id, config.data_dir.display().to_string());
-    let called = tokio::time::timeout(
-        config.heartbeat_interval.max(peer::RETRY_PAUSE_REFUSED) * CALLS_AWAITED_HEARTBEATS,
-        ports.called_by(cluster_id),
-    )
-    .await;
-    if called.is_ok() { Err(JoinError::StillCalled { id, cluster_id, data_dir }) } else { Ok(()) }
+    let ids = peer::Ids { cluster_id: own.cluster_id, member_id: own.member_id };
+    let is_local = |url: &ListenUrl| !matches!(url.address, ListenAddress::Tcp(address) if !address.ip().is_loopback());
+    let mut wait = config.heartbeat_interval.max(peer::RETRY_PAUSE_UNREACHABLE) * CALLS_AWAITED_HEARTBEATS;
+    if !config.listen_peer.iter().all(is_local) {
+        // A caller on another machine may first have to give up an attempt that got no answer.
+        wait = wait.max(config.election_timeout);
+    }
+    match tokio::time::timeout(wait, ports.called(ids)).await {
+        Ok(()) => Err(JoinError::StillCalled { id: own.member_id, data_dir: config.data_dir.display().to_string() }),
+        Err(_) => Ok(()),
+    }
 }
 
 /// Returns the peer URLs of the other members, for a member that has joined but not applied them

@@ -12,6 +12,9 @@ use super::{
 use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
+/// The origin of every converted cluster. etcd's log has no entry by which members could agree on another.
+const ORIGIN_IN_ETCD: u64 = 1;
+
 /// A member of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
@@ -95,6 +98,7 @@ impl Membership {
         etcd.removed().for_each(|id| self.remove(id, out));
         etcd.cluster_version.iter().for_each(|version| self.set_cluster_version(version.clone(), out));
         self.set_downgrade(etcd.downgrade.clone(), out);
+        self.set_origin(ORIGIN_IN_ETCD, out);
     }
 
     /// Returns the voters and learners, as consensus has them.

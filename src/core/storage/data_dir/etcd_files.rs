@@ -12,6 +12,7 @@
 use std::{
     fs::{self, File},
     io,
+    os::unix::fs::{MetadataExt, chown},
     path::{Path, PathBuf},
 };
 
@@ -38,9 +39,27 @@ pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
     }
 }
 
-/// Whether the directory has etcd's database, or etcd's log without a member of ours.
+/// Whether the directory has etcd's database, or other files of etcd without a member of ours.
 pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> bool {
-    has_etcd_database(root) || (!member_dir(root).join(IDENTITY).exists() && etcd_log_dir(root, wal_dir).is_some())
+    has_etcd_database(root) || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir))
+}
+
+/// Whether the directory has files that etcd writes only after its member has begun.
+pub fn has_etcd_log_or_snapshot(root: &Path, wal_dir: Option<&Path>) -> bool {
+    etcd_log_dir(root, wal_dir).is_some() || etcd_snapshots(root).is_ok_and(|files| !files.is_empty())
+}
+
+/// Returns the bytes of etcd's files that a conversion must copy, because they are on another file
+/// system than the folder that keeps them.
+pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
+    let device = member_dir(root).metadata().map_err(io_error(&member_dir(root)))?.dev();
+    let logs = etcd_log_dir(root, wal_dir).map(|dir| etcd_log_files(&dir)).transpose()?.unwrap_or_default();
+    let files = [logs, etcd_snapshots(root)?, vec![state_file(root)]].concat();
+    Ok(files.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.dev() != device).map(|file| file.len()).sum())
+}
+
+fn has_own_database(root: &Path) -> bool {
+    File::open(state_file(root)).is_ok_and(|file| is_state_file(&file))
 }
 
 fn has_etcd_database(root: &Path) -> bool {
@@ -54,13 +73,15 @@ pub fn etcd_log_dir(root: &Path, wal_dir: Option<&Path>) -> Option<PathBuf> {
 }
 
 /// Returns the files of etcd's log in a directory.
-pub fn etcd_log_files(dir: &Path) -> Result<Vec<PathBuf>> {
+fn etcd_log_files(dir: &Path) -> Result<Vec<PathBuf>> {
     files_with_extension(dir, &["wal"])
 }
 
 /// Returns etcd's Raft snapshots, and the databases that it has received.
 fn etcd_snapshots(root: &Path) -> Result<Vec<PathBuf>> {
-    files_with_extension(&state_dir(root), &["snap", "db"])
+    let mut files = files_with_extension(&state_dir(root), &["snap", "db"])?;
+    files.retain(|file| [&b".snap"[..], b".snap.db"].iter().any(|end| file.as_os_str().as_encoded_bytes().ends_with(end)));
+    Ok(files)
 }
 
 /// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left them.
@@ -106,7 +127,7 @@ impl DataDir {
     /// Removes what an unfinished conversion has written.
     pub fn cancel_conversion(&self) -> Result<()> {
         // Another process may have finished a conversion just before this one got the lock.
-        if File::open(state_file(&self.root)).is_ok_and(|file| is_state_file(&file)) {
+        if has_own_database(&self.root) {
             return Err(DataDirError::Locked { path: self.root.display().to_string() });
         }
         remove_own_files(&self.root, &self.log)
@@ -125,6 +146,10 @@ impl DataDir {
     /// Completes a conversion that has replaced the database, or undoes an export that has not.
     pub(super) fn put_etcd_files_away(&self) -> Result<()> {
         let root = &self.root;
+        if (Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)) && !has_own_database(root) {
+            // etcd may have used its files since.
+            return Err(DataDirError::StateLost { path: state_file(root).display().to_string() });
+        }
         if Mark::FromEtcd.is_set(root) {
             let keep = |files: Vec<PathBuf>, folder: &str| {
                 let to = kept_etcd_files(root).join(folder);
@@ -170,6 +195,15 @@ pub fn export<E: From<DataDirError>>(
     let (states, database) = (state_dir(root), state_dir(root).join("export.mdb"));
     // If the removal fails too, the next start or export repeats it.
     write(&database).inspect_err(|_| drop(undo_export(root, log)))?;
+    // The member may have run as root in the directory of etcd's user.
+    let owner = states.metadata().map_err(io_error(&states))?;
+    for file in [etcd_log_files(log)?, etcd_snapshots(root)?, vec![database.clone()]].concat() {
+        if rustix::process::geteuid().is_root()
+            && let Err(error) = chown(&file, Some(owner.uid()), Some(owner.gid()))
+        {
+            tracing::warn!(path = %file.display(), %error, "the file did not get the owner of its folder");
+        }
+    }
     sync_dir(log)?;
     sync_dir(&states)?;
     fs::rename(&database, state_file(root)).map_err(io_error(&database))?;

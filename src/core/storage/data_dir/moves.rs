@@ -63,7 +63,9 @@ impl DataDir {
     /// Moves the files of an earlier build from the root of the directory to `member/`.
     pub(super) fn move_old_layout(&self) -> Result<()> {
         let (root, member) = (&self.root, member_dir(&self.root));
-        let old_log = if self.log == log_dir(root, None) { log_files(&root.join("log"))? } else { Vec::new() };
+        let (old_dir, new_dir) = (root.join("log"), log_dir(root, None));
+        let is_old_log_used = !is_same_dir(&old_dir, &self.log) && (self.log == new_dir || !self.has_log()?);
+        let old_log = if is_old_log_used && old_dir.is_dir() { log_files(&old_dir)? } else { Vec::new() };
         let is_only_log = !old_log.is_empty() && !member.join(IDENTITY).exists();
         if !needs_new_layout(root) && !is_only_log {
             return Ok(());
@@ -81,15 +83,15 @@ impl DataDir {
             link_or_copy(&state, &state_file(root))?;
             sync_dir(&self.states())?;
         }
-        move_files(&old_log, &self.log)?;
+        move_files(&old_log, &new_dir)?;
         let notes = [DIRECTORIES, LAST_RUN, DAMAGED, UNFINISHED, IDENTITY].map(|name| root.join(name));
         move_files(&notes.into_iter().filter(|path| path.exists()).collect::<Vec<_>>(), &member)?;
         remove_files(&files_in(&root.join("state"))?)?;
         remove_files(&[root.join(LOCK)])?;
         // A folder stays if it is a mount point or has other files.
         drop(fs::remove_dir(root.join("state")));
-        if self.log == log_dir(root, None) {
-            drop(fs::remove_file(root.join("log").join(LOCK)).and_then(|()| fs::remove_dir(root.join("log"))));
+        if is_old_log_used {
+            drop(fs::remove_file(old_dir.join(LOCK)).and_then(|()| fs::remove_dir(&old_dir)));
         }
         Mark::Layout.remove(root)
     }
