@@ -285,7 +285,8 @@ async fn restore_in_place_and_by_copying() {
 
         let inside = format!("--wal-dir={}", data.join("wal").display());
         let outside = wal_flag(&members[0]);
-        let steps: [(&str, &dyn Fn(&mut Member)); 6] = [
+        type Step<'a> = (&'a str, &'a dyn Fn(&mut Member));
+        let steps: [Step<'_>; 6] = [
             ("in place", &|member| restore(&programs.restorer, &snapshot, member, &data, &[])),
             ("by etcd's own tool", &|member| restore(&programs.etcdutl, &snapshot, member, &data, &[])),
             ("a copy of the database", &|member| restore(&programs.restorer, &copy, member, &data, &["--skip-hash-check"])),

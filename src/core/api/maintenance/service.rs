@@ -121,7 +121,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         });
         let members = self.server.state.members.read();
         if members.is_etcd_mode() {
-            response.get_mut().storage_version = members.cluster_version().unwrap_or_default().to_owned();
+            members.cluster_version().unwrap_or_default().clone_into(&mut response.get_mut().storage_version);
             response.metadata_mut().insert(quorate_proto::metadata::ETCD_MODE, tonic::metadata::MetadataValue::from_static("1"));
         }
         Ok(response)

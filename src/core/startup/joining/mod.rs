@@ -79,7 +79,7 @@ pub(crate) async fn refuse_running_cluster(config: &ServerConfig, own: Identity,
     let mut wait = config.heartbeat_interval.max(peer::RETRY_PAUSE_UNREACHABLE) * CALLS_AWAITED_HEARTBEATS;
     if !config.listen_peer.iter().all(is_local) {
         // A caller on another machine may first have to give up an attempt that got no answer.
-        wait = wait.max(config.election_timeout);
+        wait += config.election_timeout;
     }
     match tokio::time::timeout(wait, ports.called(ids)).await {
         Ok(()) => Err(JoinError::StillCalled { id: own.member_id, data_dir: config.data_dir.display().to_string() }),

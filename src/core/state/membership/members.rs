@@ -114,9 +114,9 @@ impl Membership {
 
     pub(crate) fn set_etcd_mode(&mut self, is_on: bool, out: &Generation) {
         if is_on {
-            out.put_small(Table::Meta, meta::ETCD_MODE, &[1])
+            out.put_small(Table::Meta, meta::ETCD_MODE, &[1]);
         } else {
-            out.delete_small(Table::Meta, meta::ETCD_MODE)
+            out.delete_small(Table::Meta, meta::ETCD_MODE);
         }
         self.is_etcd_mode = is_on;
     }
