@@ -105,6 +105,9 @@ impl MessageType {
         let read = DynamicMessage::deserialize_with_options(self.0.clone(), &mut Deserializer::from_slice(json), &options);
         let message = read.or_else(|error| {
             // Unusual forms are rare, so only they pay for a second pass.
+            if json.iter().filter(|byte| b"{[,".contains(byte)).count() > SECOND_PASS_VALUES_MAX {
+                return Err(error);
+            }
             let Ok(mut value) = Value::deserialize(&mut Deserializer::from_slice(json)) else { return Err(error) };
             normalize(&mut value, &Kind::Message(self.0.clone()));
             DynamicMessage::deserialize_with_options(self.0.clone(), value, &options).map_err(|_| error)
@@ -113,6 +116,9 @@ impl MessageType {
         Ok(())
     }
 }
+
+/// Limit for the values of a request that is read a second time. Each may take 700 bytes of memory.
+const SECOND_PASS_VALUES_MAX: usize = 10_000;
 
 /// Rewrites the forms that only Go's reader accepts: base64 with line breaks, and integers such as
 /// `"5.0"` or `"1e3"`. Source: Go's protobuf 1.36, `encoding/protojson/decode.go`.

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tonic::body::Body;
 
 use super::{calls, pages, proxy::Proxy};
-use crate::cmd::support::proxy::listener::Listener;
+use crate::cmd::support::proxy::listener::{Listener, PORT_IS_FULL};
 use quorate_core::security::tls::{
     ServerTls, Socket, Stream,
     accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
@@ -63,7 +63,17 @@ impl Port {
         let (io, service) = (TokioIo::new(stream), service_fn(move |request| port.answer(request)));
         let ended = match protocol {
             // Every page is answered within seconds, so a client that is gone need not be noticed.
-            Protocol::Http1 => http1_server().half_close(true).serve_connection(io, service).await,
+            Protocol::Http1 => {
+                let mut serving = std::pin::pin!(http1_server().half_close(true).serve_connection(io, service));
+                tokio::select! {
+                    biased;
+                    ended = &mut serving => ended,
+                    () = PORT_IS_FULL.notified() => {
+                        serving.as_mut().graceful_shutdown();
+                        serving.await
+                    }
+                }
+            }
             Protocol::Http2 => {
                 let streams_max = Some(flags.max_concurrent_streams).filter(|limit| *limit > 0);
                 let http2 = http2_server(streams_max, flags.grpc_keepalive_interval, flags.grpc_keepalive_timeout);

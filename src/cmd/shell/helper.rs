@@ -30,12 +30,14 @@ pub(crate) struct Helper {
     prefix: Bytes,
     /// The names to complete: each variable, alone and with each of its fields.
     variables: Vec<String>,
+    /// The line is a password. It is shown as blanks.
+    pub is_secret: bool,
 }
 
 impl Helper {
     pub(crate) fn new(context: &Context, scope: &Scope) -> Result<Self, CliError> {
         let client = Client::new(&completion::lookup_flags(&context.global, &context.line))?;
-        Ok(Self { commands: scope.commands.clone(), client, prefix: Bytes::new(), variables: Vec::new() })
+        Ok(Self { commands: scope.commands.clone(), client, prefix: Bytes::new(), variables: Vec::new(), is_secret: false })
     }
 
     /// Copies the current prefix and the variable names from the shell.
@@ -105,6 +107,9 @@ impl Completer for Helper {
     type Candidate = Pair;
 
     fn complete(&self, line: &str, cursor: usize, _: &rustyline::Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
+        if self.is_secret {
+            return Ok((cursor, Vec::new()));
+        }
         let mut before = lexer::tokens(&line[..cursor]);
         let word = before.pop_if(|token| token.end() == cursor && !matches!(token.text, "(" | ";"));
         let word = word.unwrap_or(Token { start: cursor, text: "" });
@@ -118,6 +123,9 @@ impl Completer for Helper {
 
 impl Highlighter for Helper {
     fn highlight<'l>(&self, line: &'l str, _: usize) -> Cow<'l, str> {
+        if self.is_secret {
+            return " ".repeat(console::measure_text_width(line)).into();
+        }
         let (tokens, mut text, mut end) = (lexer::tokens(line), String::new(), 0);
         for (at, token) in tokens.iter().enumerate() {
             text += &format!("{}{}", &line[end..token.start], self.style_of(&tokens[..at], token.text).apply_to(token.text));
@@ -131,13 +139,13 @@ impl Highlighter for Helper {
     }
 
     fn highlight_char(&self, _: &str, _: usize, kind: CmdKind) -> bool {
-        kind == CmdKind::Other && console::colors_enabled()
+        self.is_secret || (kind == CmdKind::Other && console::colors_enabled())
     }
 }
 
 impl Validator for Helper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
-        let is_continued = context.input().ends_with('\\') && lexer::is_continued(context.input());
+        let is_continued = !self.is_secret && context.input().ends_with('\\') && lexer::is_continued(context.input());
         Ok(if is_continued { ValidationResult::Incomplete } else { ValidationResult::Valid(None) })
     }
 }

@@ -5,12 +5,20 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     output::printable,
+    terminal::SHELL_EDITOR,
 };
-use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
-use rustyline::{CompletionType, Config, ExternalPrinter, error::ReadlineError, history::FileHistory};
+use parking_lot::Mutex;
+use rustix::{
+    process::{Signal, getpid, kill_process},
+    termios::{OptionalActions, tcgetattr, tcsetattr},
+};
+use rustyline::{
+    ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer, error::ReadlineError, history::FileHistory,
+};
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -27,26 +35,30 @@ const END_PASTE_MODE: &str = "\x1b[?2004l";
 pub(crate) async fn run(context: Context) -> Result<(), CliError> {
     let config = Config::builder().max_history_size(HISTORY_LINES_MAX).map_err(failure)?;
     let config = config.history_ignore_space(true).completion_type(CompletionType::List).build();
-    let mut editor = Editor::with_config(config).map_err(failure)?;
-    let printer: JobPrinter = match editor.create_external_printer() {
-        Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
+    let editor = Arc::new(Mutex::new(Editor::with_config(config).map_err(failure)?));
+    let printer: JobPrinter = match editor.lock().create_external_printer() {
+        Ok(mut printer) => {
+            let editor = Arc::downgrade(&editor);
+            SHELL_EDITOR.get_or_init(|| Box::new(move |prompt| Some(read_password(&mut *editor.upgrade()?.try_lock()?, prompt))));
+            Box::new(move |text| printer.print(text).map_err(io::Error::other))
+        }
         // The output is not a terminal that can redraw the prompt.
         Err(_) => Box::new(super::jobs::print),
     };
     let mut shell = Interpreter::new(context.clone(), printer)?;
+    editor.lock().set_helper(Some(Helper::new(&context, &shell.scope)?));
     shell.client.check_reachable().await?;
-    editor.set_helper(Some(Helper::new(&context, &shell.scope)?));
-    let mut history = history_file().filter(|path| is_usable(path, load_history(&mut editor, path)));
+    let mut history = history_file().filter(|path| is_usable(path, load_history(&mut editor.lock(), path)));
     note(format_args!("Using {}. Type help for help, Ctrl-D to leave.", context.global.endpoints.join(", ")));
 
     let (mut terminate, settings) = (signal(SignalKind::terminate())?, tcgetattr(io::stdin()).map_err(io::Error::from)?);
     while !shell.has_ended {
-        editor.helper_mut().expect("the helper is set above").update(&shell.scope);
+        editor.lock().helper_mut().expect("the helper is set above").update(&shell.scope);
         let prompt = format!("{}> ", format!("quorate {}", printable(&shell.scope.prefix)).trim_end());
         // The editor blocks, and this thread must serve the connections meanwhile.
-        let reading = async { tokio::task::spawn_blocking(move || (editor.readline(&prompt), editor)).await };
-        let line;
-        (line, editor) = tokio::select! {
+        let reader = Arc::clone(&editor);
+        let reading = async { tokio::task::spawn_blocking(move || reader.lock().readline(&prompt)).await };
+        let line = tokio::select! {
             biased;
             _ = terminate.recv() => {
                 tcsetattr(io::stdin(), OptionalActions::Now, &settings).map_err(io::Error::from)?;
@@ -60,8 +72,8 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
             Err(ReadlineError::Eof) => break,
             line => line.map_err(failure)?,
         };
-        if !has_credentials(&text) && editor.add_history_entry(&text).map_err(failure)? {
-            history = history.filter(|path| is_usable(path, editor.append_history(path)));
+        if !has_credentials(&text) && editor.lock().add_history_entry(&text).map_err(failure)? {
+            history = history.filter(|path| is_usable(path, editor.lock().append_history(path)));
         }
         // Pasted text can have several statements. They stop at the first error.
         match run_lines(&mut shell, &text).await {
@@ -76,6 +88,23 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Reads a line without showing it. Ctrl-C raises SIGINT, as it does outside the editor.
+fn read_password(editor: &mut Editor, prompt: &str) -> io::Result<String> {
+    let set_secret = |editor: &mut Editor, is_secret| {
+        editor.helper_mut().expect("the helper is set before any command runs").is_secret = is_secret;
+        // Without colours the editor would not ask the helper how to show the line.
+        editor.set_color_mode(if is_secret { ColorMode::Forced } else { ColorMode::Enabled });
+    };
+    set_secret(editor, true);
+    let line = editor.readline(prompt);
+    set_secret(editor, false);
+    if matches!(line, Err(ReadlineError::Interrupted)) {
+        kill_process(getpid(), Signal::INT)?;
+        return Err(io::ErrorKind::Interrupted.into());
+    }
+    line.map_err(io::Error::other)
 }
 
 async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> {

@@ -1,6 +1,15 @@
 //! Reads passwords from the terminal or from standard input.
 
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::{
+    io::{self, BufRead, IsTerminal, Write},
+    sync::OnceLock,
+};
+
+/// Shows a prompt and reads a password. Returns `None` if it cannot be used now.
+type PasswordReader = Box<dyn Fn(&str) -> Option<io::Result<String>> + Send + Sync>;
+
+/// The line editor of the shell, which may already hold a password that was typed ahead.
+pub(crate) static SHELL_EDITOR: OnceLock<PasswordReader> = OnceLock::new();
 
 /// Shows `prompt` and reads a line without echo. If standard input is no terminal, the line is read
 /// from there and the prompt goes to standard output, as in etcdctl. At a terminal, control
@@ -9,6 +18,9 @@ use std::io::{self, BufRead, IsTerminal, Write};
 /// # Errors
 /// There is no terminal, or it cannot be read.
 pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
+    if let Some(read) = SHELL_EDITOR.get().and_then(|read| read(prompt)) {
+        return read;
+    }
     if io::stdin().is_terminal() {
         // On Ctrl-C, rpassword turns the echo on again and then raises SIGINT.
         return rpassword::prompt_password(prompt);

@@ -15,12 +15,18 @@ use http::{
     header::{ACCEPT_ENCODING, CONTENT_ENCODING},
 };
 use http_body::{Body, Frame};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::Status;
 
 use super::body::BoxError;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
+/// Bytes by which the messages of all open calls may have grown. A call is charged for its largest
+/// message, because the decoder keeps a buffer of that size.
+static GROWTH: Semaphore = Semaphore::const_new(128 * 1024 * 1024);
+/// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
+const FREE_GROWTH_BYTES: usize = 8 * 1024;
 
 /// Compresses a page if the request prefers that, and notes it in the headers of the response.
 pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) -> Bytes {
@@ -46,6 +52,7 @@ pub struct Decompressed<B> {
     buffer: BytesMut,
     /// Limit for a message, before and after it is decompressed.
     bytes_max: usize,
+    charged: Option<SemaphorePermit<'static>>,
 }
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
@@ -55,7 +62,7 @@ pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
 
 impl<B> Decompressed<B> {
     pub fn new(body: B, bytes_max: usize) -> Self {
-        Self { body, buffer: BytesMut::new(), bytes_max }
+        Self { body, buffer: BytesMut::new(), bytes_max, charged: None }
     }
 
     /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for Go.
@@ -83,6 +90,12 @@ impl<B> Decompressed<B> {
         if length > max {
             return Err(Status::resource_exhausted(format!("grpc: received message after decompression larger than max {max}")));
         }
+        let growth = length.saturating_sub(message.len() + FREE_GROWTH_BYTES);
+        if growth > self.charged.as_ref().map_or(0, SemaphorePermit::num_permits) {
+            self.charged = None;
+            let refused = |_| Status::resource_exhausted("quorate: open calls hold too many decompressed bytes; try again later");
+            self.charged = Some(GROWTH.try_acquire_many(growth as u32).map_err(refused)?);
+        }
         plain[1..PREFIX_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
         Ok(Some(plain.into()))
     }
@@ -107,5 +120,28 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
                 None => return Poll::Ready(Some(Err(Status::internal("unexpected EOF")))),
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::Empty;
+
+    use super::*;
+
+    #[test]
+    fn open_calls_share_a_limit_for_decompressed_bytes() {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(&vec![0; 16 << 20]).unwrap();
+        let packed = encoder.finish().unwrap();
+        let open = || {
+            let mut call = Decompressed::new(Empty::<Bytes>::new(), 16 << 20);
+            call.buffer.extend_from_slice(&[&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat());
+            call.take_message().map(|_| call)
+        };
+        let mut calls: Vec<_> = (0..8).map(|_| open().unwrap()).collect();
+        assert_eq!(open().err().unwrap().code(), tonic::Code::ResourceExhausted);
+        calls.pop();
+        assert!(open().is_ok());
     }
 }

@@ -177,8 +177,20 @@ impl Assembly {
             leader: 0,
         };
         let (compressor, defragmenting) = (parts.compresses.then(Mutex::default), Mutex::default());
-        let flusher =
-            Flusher { applier, backend, node, signal: flush, woken, sweep, files, metrics, clock, compressor, defragmenting };
+        let flusher = Flusher {
+            applier,
+            backend,
+            node,
+            signal: flush,
+            woken,
+            sweep,
+            files,
+            metrics,
+            clock,
+            compressor,
+            defragmenting,
+            log_syncs: Mutex::default(),
+        };
         Ok(Self { server, watch, inbound, raft, apply, flusher, watch_loop, hash_jobs })
     }
 }

@@ -204,3 +204,18 @@ async fn backups_wait_for_each_other() {
     });
     assert!(join_all(backups).await.iter().all(|bytes| *bytes > 4 << 20));
 }
+
+#[tokio::test]
+async fn idle_connections_make_room_at_the_proxy() {
+    let cluster = Cluster::single().await;
+    let mut limited = tokio::process::Command::new("sh");
+    limited.args(["-c", r#"ulimit -n 64 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_quorate"), "etcd", "grpc-proxy", "start"]);
+    let proxy = Proxy::start(limited.arg(format!("--endpoints={}", cluster.members[0].endpoint())).kill_on_drop(true)).await;
+    let mut kept = Vec::new();
+    for _ in 0..64 {
+        let mut connection = TcpStream::connect(&proxy.address).await.unwrap();
+        connection.write_all(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
+        assert_eq!(timeout(DEADLINE, connection.read_u8()).await.expect("the proxy answers").unwrap(), b'H');
+        kept.push(connection);
+    }
+}

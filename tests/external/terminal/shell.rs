@@ -105,3 +105,14 @@ async fn lines_that_arrive_together_all_run() {
     }
     assert_eq!(run(&cluster, "quorate get c --print-value-only").await, "3\n");
 }
+
+#[tokio::test]
+async fn password_that_is_typed_ahead_is_neither_shown_nor_run() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    terminal.press("user add ann\rhunter2\rhunter2\rput k v\r").await;
+    terminal.expect("User ann created").await;
+    terminal.expect("OK").await;
+    assert!(!terminal.has_shown("hunter2"));
+    assert!(!run(&cluster, "cat .local/state/quorate/history").await.contains("hunter2"));
+}

@@ -5,7 +5,10 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use anyhow::Context;
 use futures_util::future::BoxFuture;
 use rustix::process::{Resource, getrlimit};
-use tokio::{net::TcpListener, sync::Semaphore};
+use tokio::{
+    net::TcpListener,
+    sync::{Notify, Semaphore},
+};
 
 use quorate_core::security::tls::Socket;
 
@@ -15,6 +18,9 @@ const CONNECTIONS_MAX: u64 = 1 << 20;
 const RESERVED_FILES: u64 = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Notified when a port has reached its limit of connections, so that idle ones can close.
+pub(crate) static PORT_IS_FULL: Notify = Notify::const_new();
 
 /// The work of serving one connection.
 pub(crate) type Serving = BoxFuture<'static, anyhow::Result<()>>;
@@ -39,6 +45,9 @@ impl Listener {
         // A client may need a second connection, to a member.
         let slots = Arc::new(Semaphore::new((files / 2).clamp(1, CONNECTIONS_MAX) as usize));
         loop {
+            if slots.available_permits() == 0 {
+                PORT_IS_FULL.notify_waiters();
+            }
             let slot = Arc::clone(&slots).acquire_owned().await?;
             match self.accept().await {
                 Ok((socket, client)) => {

@@ -12,7 +12,7 @@
 use std::{
     io::{self, Write},
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
 
@@ -54,10 +54,15 @@ const BLOBS_AHEAD: usize = 16;
 /// How long the queue of messages may stay full. A pause that does harm ends earlier, by the check of
 /// the space quota.
 const STALL_TIMEOUT: Duration = Duration::from_mins(10);
+/// The same while another backup waits for its turn.
+const STALL_TIMEOUT_WHILE_AWAITED: Duration = Duration::from_mins(1);
 /// How often the size of the disk file is checked.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether the flush is complete.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
+
+/// Each waiting backup holds a clone.
+static WAITING: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
 
 /// The messages of a backup.
 pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
@@ -69,9 +74,11 @@ pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, St
 /// If it waits too long for other backups, or the state cannot be flushed in time.
 pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
+    let waiting = Arc::clone(&WAITING);
     let slot = tokio::time::timeout(QUEUE_TIMEOUT, SLOTS.acquire()).await.ok().and_then(Result::ok).ok_or_else(|| {
         Status::resource_exhausted(format!("quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"))
     })?;
+    drop(waiting);
     let disk = flushed_state(server).await?;
     let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
     let (fail, failed) = oneshot::channel();
@@ -161,7 +168,7 @@ impl Blobs {
     fn send(&mut self, blob: Bytes) -> io::Result<()> {
         let message =
             SnapshotResponse { header: None, remaining_bytes: self.remaining, blob, version: limits::CLUSTER_VERSION.into() };
-        let deadline = now() + STALL_TIMEOUT;
+        let began = now();
         loop {
             if now() >= self.next_quota_check {
                 self.source.may_stay_open().map_err(io::Error::other)?;
@@ -176,8 +183,9 @@ impl Blobs {
                 Ok(Err(_)) => return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the client has disconnected")),
                 Err(_) => {}
             }
-            if now() >= deadline {
-                let text = format!("the snapshot was aborted: the client read nothing for {STALL_TIMEOUT:?}");
+            let timeout = if Arc::strong_count(&WAITING) > 1 { STALL_TIMEOUT_WHILE_AWAITED } else { STALL_TIMEOUT };
+            if now() >= began + timeout {
+                let text = format!("the snapshot was aborted: the client read nothing for {timeout:?}");
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
         }

@@ -10,7 +10,8 @@
 //! - **Known passwords.** After a successful login, a keyed digest of the password is kept in
 //!   memory, and later logins take microseconds. The key is random and never written down. An entry
 //!   is valid only for the stored hash that it was verified against, so changing the password or
-//!   replacing the user invalidates it.
+//!   replacing the user invalidates it. Without an attempt left, only a source that has logged in
+//!   before can log in, and each of its tries costs a hash.
 //!
 //! The queue of logins needs no limit here: `server/login.rs` limits the time of each wait, and the
 //! listener limits the number of requests.
@@ -42,6 +43,8 @@ use crate::clock::Clock;
 
 /// Limit for known passwords, one per user. When it is reached, an arbitrary one is forgotten.
 const KNOWN_MAX: usize = 10_000;
+/// Limit for the sources that are remembered with a known password.
+const SOURCES_MAX: usize = 16;
 /// Limit for remembered wrong passwords. When it is reached, all are forgotten.
 const WRONG_MAX: usize = 50_000;
 /// bcrypt uses only this many bytes. A new password that is longer is refused; the rest of a longer
@@ -104,6 +107,16 @@ pub trait Hashing: Send + Sync {
 struct KnownPassword {
     hash: Vec<u8>,
     password: hmac::Tag,
+    /// Where it was used, the latest first.
+    sources: Vec<Source>,
+}
+
+/// How a login compares with a known password.
+#[derive(Clone, Copy)]
+struct Comparison {
+    is_equal: bool,
+    /// Whether the known password has been sent from this source.
+    has_logged_in: bool,
 }
 
 impl Passwords {
@@ -155,37 +168,48 @@ impl Passwords {
         password: &LoginPassword,
         claimed: Option<StoredUser>,
     ) -> Result<bool, PasswordError> {
-        let is_known = || claimed.as_ref().is_some_and(|claimed| self.is_known(claimed, password));
-        if is_known() {
-            return Ok(true);
-        }
-        let slot = self.slots.take(login_key.source()).await;
+        let source = login_key.source();
+        let known = || self.compare_with_known(claimed.as_ref()?, password, source);
         // After a restart, all clients of a user log in at once. The first hash is enough for them.
-        if is_known() {
-            return Ok(true);
-        }
+        let slot = if known().is_none() { Some(self.slots.take(source).await) } else { None };
         let guess = self.digest_of_guess(login_key, password, claimed.as_ref());
         if self.wrong.lock().contains(&guess) {
             return Ok(false);
         }
-        if !self.failed_logins.allow(login_key, clock.now()) {
-            return Err(PasswordError::Busy);
-        }
-        let (sent, hash) = (password.clone(), claimed.as_ref().map(|claimed| claimed.hash.clone()));
-        let is_right = self.compute(slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?;
-        match claimed {
-            Some(claimed) if is_right => self.remember(claimed, password),
-            _ => {
-                let mut wrong = self.wrong.lock();
-                if wrong.len() >= WRONG_MAX {
-                    wrong.clear();
+        let has_attempt = self.failed_logins.allow(login_key, clock.now());
+        let is_right = match known() {
+            Some(known) if has_attempt && known.is_equal => true,
+            known if has_attempt || known.is_some_and(|known| known.has_logged_in) => {
+                if has_attempt && known.is_some() {
+                    // The lack of a quick answer tells that the guess is wrong, so it counts at once.
+                    self.count_wrong(guess, login_key, clock);
                 }
-                if wrong.insert(guess) {
-                    self.failed_logins.add(login_key, clock.now());
-                }
+                let slot = match slot {
+                    Some(slot) => slot,
+                    None => self.slots.take(source).await,
+                };
+                let (sent, hash) = (password.clone(), claimed.as_ref().map(|claimed| claimed.hash.clone()));
+                self.compute(slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?
             }
+            _ => return Err(PasswordError::Busy),
+        };
+        match claimed {
+            Some(claimed) if is_right => self.remember(claimed, password, source),
+            _ if has_attempt => self.count_wrong(guess, login_key, clock),
+            _ => return Err(PasswordError::Busy),
         }
         Ok(is_right)
+    }
+
+    /// Uses up an attempt, unless the guess has been counted before.
+    fn count_wrong(&self, guess: [u8; 16], login_key: &LoginKey, clock: &Clock) {
+        let mut wrong = self.wrong.lock();
+        if wrong.len() >= WRONG_MAX {
+            wrong.clear();
+        }
+        if wrong.insert(guess) {
+            self.failed_logins.add(login_key, clock.now());
+        }
     }
 
     /// Runs `work` and returns its result. The work keeps the slot until it has finished, even if
@@ -206,12 +230,13 @@ impl Passwords {
         result.await.map_err(|_| PasswordError::Failed("the password thread has panicked".into()))
     }
 
-    fn is_known(&self, claimed: &StoredUser, password: &LoginPassword) -> bool {
+    /// Returns `None` if the user's password is not known.
+    fn compare_with_known(&self, claimed: &StoredUser, password: &LoginPassword, source: Source) -> Option<Comparison> {
         let known = self.known.lock();
-        let Some(entry) = known.get(&claimed.name).filter(|entry| entry.hash == claimed.hash) else { return false };
-        let tag = entry.password;
+        let entry = known.get(&claimed.name).filter(|entry| entry.hash == claimed.hash)?;
+        let (tag, has_logged_in) = (entry.password, entry.sources.contains(&source));
         drop(known);
-        hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok()
+        Some(Comparison { is_equal: hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok(), has_logged_in })
     }
 
     /// Returns a keyed digest of a login and the stored hash, so that it changes with the user's password.
@@ -220,7 +245,7 @@ impl Passwords {
         *hmac::sign(&self.key, guess.as_bytes()).as_ref().first_chunk().expect("SHA-256 has 32 bytes")
     }
 
-    fn remember(&self, claimed: StoredUser, password: &LoginPassword) {
+    fn remember(&self, claimed: StoredUser, password: &LoginPassword, source: Source) {
         let password = hmac::sign(&self.key, &password.0);
         let mut known = self.known.lock();
         if known.len() >= KNOWN_MAX
@@ -229,7 +254,10 @@ impl Passwords {
         {
             known.remove(&any);
         }
-        known.insert(claimed.name, KnownPassword { hash: claimed.hash, password });
+        let earlier = known.remove(&claimed.name).filter(|entry| entry.hash == claimed.hash);
+        let others = earlier.into_iter().flat_map(|entry| entry.sources).filter(|other| *other != source);
+        let sources = [source].into_iter().chain(others).take(SOURCES_MAX).collect();
+        known.insert(claimed.name, KnownPassword { hash: claimed.hash, password, sources });
     }
 }
 

@@ -227,6 +227,8 @@ pub struct Flusher {
     /// `None` if new records are stored without compression.
     pub compressor: Option<Mutex<Compressor>>,
     pub defragmenting: Mutex<Defragmenting>,
+    /// The seconds and the number of all syncs of the log, as of the last flush.
+    pub log_syncs: Mutex<(f64, u64)>,
 }
 
 /// What the disk contains as of the last flush.
@@ -378,13 +380,23 @@ impl Flusher {
         let started = self.clock.now();
         let on_disk = self.write(&flushing.flush)?;
         let commits = (flushing.bytes / BYTES_PER_REPORTED_COMMIT).max(1);
-        for seconds in std::iter::repeat_n(on_disk.as_secs_f64() / commits as f64, commits) {
+        // Each of these commits would wait for a sync, however small it is.
+        let seconds = (on_disk.as_secs_f64() / commits as f64).max(self.recent_sync_seconds().min(on_disk.as_secs_f64()));
+        for _ in 0..commits {
             self.metrics.backend_commit_duration.observe(seconds);
             self.metrics.backend_commit_write_duration.observe(seconds);
         }
         let took = self.clock.now() - started;
         tracing::debug!(?took, ?on_disk, index = flushing.applied.index, versions = flushing.versions, "flushed");
         Ok(())
+    }
+
+    /// Returns the mean time of the log's syncs since the last call.
+    fn recent_sync_seconds(&self) -> f64 {
+        let syncs = &self.metrics.wal_fsync_duration;
+        let (seconds, count) = (syncs.get_sample_sum(), syncs.get_sample_count());
+        let before = std::mem::replace(&mut *self.log_syncs.lock(), (seconds, count));
+        (seconds - before.0) / (count - before.1).max(1) as f64
     }
 
     /// Commits a flush through a running defragmentation, which needs plain records, and then

@@ -203,5 +203,21 @@ fn guesses_are_refused_after_ten_failures() {
     }
     assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")).0, Err(PasswordError::Busy));
     assert_eq!(fixture.run(fixture.log_in(ELSEWHERE, "u", "secret", "secret")).0, Ok(true));
-    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")).0, Ok(true), "it is known now");
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")).0, Err(PasswordError::Busy), "although it is known");
+}
+
+/// Regression: a known password was accepted at once, so a client could try thousands a second.
+#[test]
+fn known_password_does_not_speed_up_guessing() {
+    let fixture = Fixture::new();
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")).0, Ok(true));
+    for source in [HERE, ELSEWHERE] {
+        for guess in 0..10 {
+            // The client gives up as soon as it has to wait.
+            assert_ne!(fixture.log_in(source, "u", &guess.to_string(), "secret").now_or_never(), Some(Ok(true)));
+        }
+    }
+    assert_eq!(fixture.run(fixture.log_in(ELSEWHERE, "u", "secret", "secret")), (Err(PasswordError::Busy), 0));
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "guess", "secret")), (Err(PasswordError::Busy), 1));
+    assert_eq!(fixture.run(fixture.log_in(HERE, "u", "secret", "secret")), (Ok(true), 1));
 }

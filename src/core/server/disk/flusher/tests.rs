@@ -132,6 +132,7 @@ impl World {
             clock: Clock::System,
             compressor: None,
             defragmenting: Mutex::default(),
+            log_syncs: Mutex::default(),
             metrics: Arc::new(Metrics::new(&[], false)),
         };
         (flusher, signal)
