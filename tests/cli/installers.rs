@@ -36,6 +36,23 @@ async fn failed_start_on_good_data_is_not_fatal() {
     }
 }
 
+#[tokio::test]
+async fn member_of_which_only_state_and_log_were_copied_is_not_called_empty() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    put(&mut cluster.clients().await, "k", "v").await;
+    let member = &mut cluster.members[2];
+    member.terminate().await;
+    for entry in std::fs::read_dir(member.data_dir.join("member")).unwrap().map(Result::unwrap) {
+        if entry.path().is_file() {
+            std::fs::remove_file(entry.path()).unwrap();
+        }
+    }
+    member.start();
+    let log = member.ready().await.unwrap_err();
+    assert!(log.contains("member/identity"), "{log}");
+    assert_data_is_kept(member);
+}
+
 /// Members also try the URLs that a moved member advertises. etcd does not.
 #[tokio::test]
 async fn wrong_advertised_url_does_not_condemn_other_members() {

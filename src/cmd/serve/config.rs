@@ -212,7 +212,7 @@ fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
     if !settings.get(flags::ENABLE_DISTRIBUTED_TRACING) {
         return Ok(None);
     }
-    let address = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS);
+    let address = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS).trim_start_matches("http://").to_owned();
     if !address.parse::<http::uri::Authority>().is_ok_and(|address| address.port().is_some()) {
         return Err(ConfigError::Refused {
             flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,

@@ -135,7 +135,8 @@ fn serve(
         let Some(()) = unless_stopped(stop, clients, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
         None
     } else {
-        let Some(found) = unless_stopped(stop, clients, joining::find(config))? else { return Ok(()) };
+        let found = unless_stopped(stop, clients, joining::find(config));
+        let Some(found) = found.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
         Some(found)
     };
     let is_restart = new_member.is_none();
@@ -143,7 +144,8 @@ fn serve(
     // changes nothing.
     let ports = ports.map_or_else(|| BoundPorts::bind(config, &member_tls), Ok)?;
     if let Some(founder) = new_member.as_ref().filter(|member| member.members.len() == 1) {
-        clients.block_on(joining::refuse_running_cluster(config, founder.identity, &ports))?;
+        let checked = unless_stopped(stop, clients, joining::refuse_running_cluster(config, founder.identity, &ports));
+        let Some(()) = checked.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
     }
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
     metrics.set_features(config);
@@ -198,16 +200,16 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime
 }
 
 /// Runs work that may take long. Returns `None` if `stop` is triggered first.
-fn unless_stopped<T>(
+fn unless_stopped<T, E: Into<ServeError>>(
     stop: &CancellationToken,
     clients: &Runtime,
-    work: impl Future<Output = Result<T, ServeError>>,
+    work: impl Future<Output = Result<T, E>>,
 ) -> Result<Option<T>, ServeError> {
     clients.block_on(async {
         tokio::select! {
             biased;
             () = stop.cancelled() => Ok(None),
-            done = work => done.map(Some),
+            done = work => done.map(Some).map_err(Into::into),
         }
     })
 }

@@ -16,7 +16,7 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::Backend,
-    data_dir::{DataDir, DataDirError, StoredIdentity},
+    data_dir::{DataDir, DataDirError, StoredIdentity, paths::state_file},
     wal::{EngineLog, FileSizes},
 };
 
@@ -106,6 +106,17 @@ pub(crate) fn open_or_create(
         "opened data directory"
     );
     Ok(OpenedMember { dir, backend, state, applier, log, identity, seeds })
+}
+
+/// Returns why a member without an identity cannot join. If it has data, or its files cannot be read,
+/// that is the reason: `error` would call it empty, and scripts would delete it.
+pub(super) fn blame_directory(config: &ServerConfig, error: ServeError) -> ServeError {
+    if state_file(&config.data_dir).try_exists().is_ok_and(|exists| !exists) {
+        return error;
+    }
+    let mut error = Some(error);
+    let opened = open_or_create(config, FileSizes::default(), || Err(error.take().expect("it is called once")));
+    opened.err().or(error).expect("the error was either returned or kept")
 }
 
 /// Fills a new data directory: the first log entries if there are any, then the identity.

@@ -273,3 +273,24 @@ async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start()
     assert_eq!(run(&cluster, &["get", "k", "--print-value-only"]).await, "v\n");
     assert_eq!(fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>(), ["member"]);
 }
+
+/// Regression: its first entry looked like the start of the restored logs, and it served an empty store.
+#[tokio::test]
+async fn empty_founder_gets_the_data_of_restored_ones() {
+    let source = Cluster::single().await;
+    let snapshot = source.dir().join("snapshot");
+    put(&mut source.clients().await, "k", "v").await;
+    quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &source.members[0].endpoint()]);
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    let members = &mut cluster.members;
+    members[2].start();
+    wait_until("the founder has begun", async || members[2].data_dir.join("member/identity").exists()).await;
+    for member in &mut members[..2] {
+        let args = member.creation_flags(&["snapshot", "restore", text(&snapshot), "--data-dir", text(&member.data_dir)]);
+        quorate(&args.iter().map(String::as_str).collect::<Vec<_>>());
+        member.start();
+    }
+    members[2].ready().await.unwrap();
+    let found = Clients::to(&members[2].endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
+    assert_eq!(found.into_inner().count, 1);
+}

@@ -350,17 +350,18 @@ async fn neither_program_serves_beside_the_other_or_on_its_files() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn member_with_other_data_stops_itself_without_an_alarm() {
+/// Converts a cluster whose first member has another value than the others.
+async fn convert_differing(size: usize) -> Cluster {
     let etcd = ServerCommand::from_line(text(&programs::etcd_release(ETCD_RELEASES[2]).await.join("etcd")));
-    let mut cluster = Cluster::start_with(&etcd, 3, &[]).await;
+    let mut cluster = Cluster::start_with(&etcd, size, &[]).await;
     let mut clients = cluster.clients().await;
     clients.kv.put(PutRequest { value: "the-right-value".into(), ..auth::put("k") }).await.unwrap();
     for member in &cluster.members {
         Clients::to(&member.endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
     }
     let members = &mut cluster.members;
-    for member in &mut *members {
+    // The first member stops last. If it were behind, a snapshot would replace its data.
+    for member in members.iter_mut().rev() {
         member.terminate().await;
         member.add_flags(&["--compact-hash-check-time=1s"]);
     }
@@ -371,6 +372,21 @@ async fn member_with_other_data_stops_itself_without_an_alarm() {
     // Two members cannot tell which of them is right.
     start(&mut members[..2], &ServerCommand::under_test()).await;
     start(&mut members[2..], &ServerCommand::under_test()).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn differing_members_without_a_majority_raise_the_alarm_of_etcd() {
+    let cluster = convert_differing(2).await;
+    let mut clients = cluster.clients().await;
+    let is_corrupt = |status: tonic::Status| status.message().contains("corrupt cluster");
+    wait_until("writes are refused", async || clients.kv.put(auth::put("other")).await.is_err_and(is_corrupt)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_other_data_stops_itself_without_an_alarm() {
+    let cluster = convert_differing(3).await;
+    let members = &cluster.members;
     wait_until("the member stops serving", async || members[0].log_text().contains("this member is damaged")).await;
     let mut clients = Clients::to(&members[1].endpoint()).await;
     wait_until("the others accept writes", async || clients.kv.put(auth::put("k")).await.is_ok()).await;

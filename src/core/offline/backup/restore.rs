@@ -29,9 +29,6 @@ use quorate_storage::{
     data_dir::DataDir,
 };
 
-/// The position in the log at which the new cluster begins.
-const BEGIN: LogPoint = LogPoint { index: 1, term: 1 };
-
 /// Options of a restore.
 #[derive(Clone, Debug)]
 pub struct Restore {
@@ -73,11 +70,13 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
     let revision = bumped.ok_or(RecoveryError::Bump { revision, bump: wanted.bump_revision })?;
     let cluster = &wanted.cluster;
-    cluster.take_over(state.as_ref(), BEGIN, revision, wanted.mark_compacted)?;
+    // The log of an empty founder has one entry for each member. It must be behind, so that it gets a snapshot.
+    let begin = LogPoint { index: cluster.members.len() as u64 + 1, term: 1 };
+    cluster.take_over(state.as_ref(), begin, revision, wanted.mark_compacted)?;
     drop(state);
     file.sync_all().map_err(io_at(&path))?;
     dir.install_state(&path)?;
-    start_log(&dir, BEGIN, BEGIN.term)?;
+    start_log(&dir, begin, begin.term)?;
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
     dir.end_filling()?;
     Ok(revision)

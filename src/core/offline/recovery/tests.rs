@@ -209,7 +209,7 @@ fn damaged_and_running_survivors_are_reported() {
         Crafted { id: 2, terms: vec![1; 5], commit: 8, applied: 8 },
         Crafted { id: 3, terms: vec![1; 3], commit: 6, applied: 6 },
     ]);
-    let log = places[0].data_dir.join("log/0000000000000001.raftlog");
+    let log = places[0].data_dir.join("member/wal/0000000000000001.raftlog");
     let mut bytes = fs::read(&log).unwrap();
     let at = bytes.windows(3).position(|three| three == b"v10").unwrap();
     bytes[at] ^= 1;
@@ -235,11 +235,11 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
         let entry = LogEntry { index: 9, term: 1, kind: LogKind::Proposal, data, context: Bytes::new() };
         log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
     }
-    let log = dir.join("log/0000000000000001.raftlog");
+    let log = dir.join("member/wal/0000000000000001.raftlog");
     let length = fs::metadata(&log).unwrap().len();
     fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(length - 3).unwrap();
     // A power failure also removes the end mark, which is not synced.
-    fs::remove_file(dir.join("log/durable")).unwrap();
+    fs::remove_file(dir.join("member/wal/durable")).unwrap();
     let before = fingerprint(root.path());
     assert_eq!(Survivor::open(&places[0]).unwrap().log_state.last.index, 8);
     assert_eq!(fingerprint(root.path()), before);

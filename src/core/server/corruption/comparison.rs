@@ -81,7 +81,7 @@ impl Comparison {
         matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity.member_id))
     }
 
-    /// Compares new changes and compactions while this member leads. It never returns.
+    /// Compares new changes and compactions while this member is responsible. It never returns.
     pub(crate) async fn run_incremental(self, interval: Duration) {
         let store = &self.server.state.store;
         let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
@@ -108,7 +108,7 @@ impl Comparison {
         }
     }
 
-    /// Compares all data while this member leads. It never returns.
+    /// Compares all data while this member is responsible. It never returns.
     pub(crate) async fn run_full(self, interval: Duration) {
         tracing::info!(?interval, "enabled corruption checking");
         loop {
@@ -143,7 +143,7 @@ impl Comparison {
         };
         for member in &members {
             tracing::error!(member_id = format!("{member:x}"), ?scope, "{text}");
-            if !self.server.state.is_etcd_mode() {
+            if kind == AlarmKind::Corrupt || !self.server.state.is_etcd_mode() {
                 self.server.set_alarm(kind, AlarmAction::Activate, *member).await;
             } else if *member == self.server.identity.member_id {
                 (self.server.on_fault)(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));

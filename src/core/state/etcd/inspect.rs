@@ -81,7 +81,10 @@ pub fn is_unused(file: &Database<impl ReadAt>) -> Result<bool> {
 /// Fails with [`EtcdFileError::Newer`] if the file is from a newer etcd, whose buckets may have
 /// another meaning.
 pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
-    let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
+    // A member that was killed during its first start may lack all buckets.
+    let Some(mut rows) = file.bucket(META)? else {
+        return if is_unused(file)? { Ok(()) } else { Err(EtcdFileError::NoBucket("meta")) };
+    };
     while let Some((key, value)) = rows.next()? {
         let version = String::from_utf8_lossy(value);
         if key == b"storageVersion" && compare_versions(&version, CLUSTER_VERSION).is_none_or(|order| order.is_gt()) {
