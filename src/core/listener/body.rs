@@ -3,6 +3,7 @@
 use std::error::Error as StdError;
 
 use bytes::Bytes;
+use http::{HeaderMap, HeaderValue};
 use http_body::Body;
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 use hyper::body::Incoming;
@@ -20,3 +21,10 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> Outg
 ///
 /// It is one type, so that the gRPC services are compiled only once.
 pub(crate) type CallBody = Either<Incoming, Either<Full<Bytes>, UnsyncBoxBody<Bytes, Status>>>;
+
+/// Returns the first value of a header field. `name` is in lower case.
+///
+/// A call has few fields. Comparing their names costs less than a lookup, which validates and hashes `name`.
+pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
+    headers.iter().find_map(|(field, value)| (field.as_str() == name).then_some(value))
+}

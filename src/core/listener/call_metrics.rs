@@ -18,7 +18,7 @@ use prost::Message as _;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{
-    body::CallBody,
+    body::{CallBody, header},
     call_reports::{CallReport, CallReports},
     connection_info::ConnectionInfo,
     grpc_timeout::parse_timeout,
@@ -84,7 +84,7 @@ impl Call {
     pub(crate) fn begin<B>(metrics: &Metrics, reports: &Arc<CallReports>, request: &Request<B>) -> Option<Self> {
         let method = metrics.grpc.find(request.uri().path())?.clone();
         method.started.inc();
-        let version = request.headers().get("client-api-version").and_then(|version| version.to_str().ok());
+        let version = header(request.headers(), "client-api-version").and_then(|version| version.to_str().ok());
         metrics.client_request(method.kind == CallKind::Unary, version);
         let api = match method.name.as_str() {
             "etcdserverpb.Watch/Watch" => Some("watch"),
@@ -94,7 +94,7 @@ impl Call {
         let failures = api.map(|api| ["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])));
         let client = request.extensions().get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.address));
         let report = reports.begin(&method, request.headers(), client.unwrap_or_default());
-        let timeout = request.headers().get("grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
+        let timeout = header(request.headers(), "grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
         Some(Self { method, report: Some(report), failures, timeout })
     }
 
@@ -348,7 +348,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
 }
 
 fn code_in(headers: &HeaderMap) -> Option<usize> {
-    headers.get("grpc-status")?.to_str().ok()?.parse().ok()
+    header(headers, "grpc-status")?.to_str().ok()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use http_body::{Body, Frame};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::Status;
 
-use super::body::BoxError;
+use super::body::{BoxError, header};
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
@@ -57,7 +57,7 @@ pub struct Decompressed<B> {
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
 pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
-    headers.get("grpc-encoding").is_some_and(|name| name == "gzip") && headers.remove("grpc-encoding").is_some()
+    header(headers, "grpc-encoding").is_some_and(|name| name == "gzip") && headers.remove("grpc-encoding").is_some()
 }
 
 impl<B> Decompressed<B> {

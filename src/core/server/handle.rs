@@ -248,7 +248,7 @@ impl ServerHandle {
     async fn refuse_unauthenticated(&self, author: &Author, command: &Command) -> Result<Option<Refusal>, Unavailable> {
         let Some(refusal) = self.state.refusal_without_user(author, command) else { return Ok(None) };
         self.check_size(&Proposal { id: u64::MAX, author: Author::default(), command: command.clone() }.encode())?;
-        self.linearizable().await?;
+        Box::pin(self.linearizable()).await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
     }
 

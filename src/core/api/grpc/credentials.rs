@@ -15,7 +15,7 @@ use tonic::{Request, Status};
 
 use super::error::ApiError;
 use crate::{
-    listener::{connection_info::ConnectionInfo, connections::ConnectionUsage},
+    listener::{body::header, connection_info::ConnectionInfo, connections::ConnectionUsage},
     security::{
         tls::PeerCertificate,
         users::{Caller, Source},
@@ -192,7 +192,7 @@ pub(crate) fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> R
 /// # Errors
 /// [`ApiError::NoLeader`], [`ApiError::InvalidClientApiVersion`].
 pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Result<(), ApiError> {
-    if let Some(version) = headers.get("client-api-version")
+    if let Some(version) = header(headers, "client-api-version")
         && std::str::from_utf8(version.as_bytes()).is_err()
     {
         return Err(ApiError::InvalidClientApiVersion);
@@ -205,7 +205,7 @@ pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Resu
 
 /// Whether the client requires the member to have a leader.
 pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
-    headers.get("hasleader").is_some_and(|value| value == "true")
+    header(headers, "hasleader").is_some_and(|value| value == "true")
 }
 
 /// Checks that users and roles have not changed since the caller's permissions were checked.

@@ -95,7 +95,8 @@ pub(crate) async fn range(
         // Without values, a response is small enough to be sent in one piece.
         let (on_thread, request, may_split) = (server.clone(), request.clone(), may_split && !request.keys_only);
         let read_all = move |reservation: &mut _| read(&on_thread, &request, RangeBudget::UNLIMITED, reservation, may_split);
-        read_within_limits(&server, &credentials, reservation, read_all).await?
+        // In a box, so that the future of a short read is small.
+        Box::pin(read_within_limits(&server, &credentials, reservation, read_all)).await?
     };
     read_timer.succeeded();
     let bytes = records.as_ref().map_or(reply.kvs.frames().len(), |(_, bytes)| *bytes);
