@@ -104,7 +104,8 @@ fn read_password(editor: &mut Editor, prompt: &str) -> io::Result<String> {
         kill_process(getpid(), Signal::INT)?;
         return Err(io::ErrorKind::Interrupted.into());
     }
-    line.map_err(io::Error::other)
+    // Pasted text may end with a line break.
+    Ok(line.map_err(io::Error::other)?.replace(char::is_control, ""))
 }
 
 async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> {

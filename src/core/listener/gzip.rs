@@ -5,6 +5,7 @@
 use std::{
     io::{Read, Write},
     pin::Pin,
+    sync::{Arc, LazyLock},
     task::{Context, Poll, ready},
 };
 
@@ -15,16 +16,18 @@ use http::{
     header::{ACCEPT_ENCODING, CONTENT_ENCODING},
 };
 use http_body::{Body, Frame};
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::Status;
 
-use super::body::{BoxError, header};
+use super::{
+    body::{BoxError, header},
+    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+};
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
 /// Bytes by which the messages of all open calls may have grown. A call is charged for its largest
-/// message, because the decoder keeps a buffer of that size.
-static GROWTH: Semaphore = Semaphore::const_new(128 * 1024 * 1024);
+/// message, because the decoder keeps a buffer of that size. Above the limit, the oldest calls are cancelled.
+static GROWTH: LazyLock<Arc<UnfinishedRequests>> = LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
 
@@ -52,7 +55,9 @@ pub struct Decompressed<B> {
     buffer: BytesMut,
     /// Limit for a message, before and after it is decompressed.
     bytes_max: usize,
-    charged: Option<SemaphorePermit<'static>>,
+    /// The largest growth of a message so far, and its entry in [`GROWTH`].
+    growth: usize,
+    charged: Option<UnfinishedRequest>,
 }
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
@@ -62,7 +67,7 @@ pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
 
 impl<B> Decompressed<B> {
     pub fn new(body: B, bytes_max: usize) -> Self {
-        Self { body, buffer: BytesMut::new(), bytes_max, charged: None }
+        Self { body, buffer: BytesMut::new(), bytes_max, growth: 0, charged: None }
     }
 
     /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for Go.
@@ -90,12 +95,7 @@ impl<B> Decompressed<B> {
         if length > max {
             return Err(Status::resource_exhausted(format!("grpc: received message after decompression larger than max {max}")));
         }
-        let growth = length.saturating_sub(message.len() + FREE_GROWTH_BYTES);
-        if growth > self.charged.as_ref().map_or(0, SemaphorePermit::num_permits) {
-            self.charged = None;
-            let refused = |_| Status::resource_exhausted("quorate: open calls hold too many decompressed bytes; try again later");
-            self.charged = Some(GROWTH.try_acquire_many(growth as u32).map_err(refused)?);
-        }
+        self.growth = self.growth.max(length.saturating_sub(message.len() + FREE_GROWTH_BYTES));
         plain[1..PREFIX_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
         Ok(Some(plain.into()))
     }
@@ -113,6 +113,12 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
                 turn.made_progress();
                 return Poll::Ready(Some(Ok(Frame::data(message))));
             }
+            let growth = self.growth;
+            if growth > 0 && self.charged.get_or_insert_with(|| GROWTH.add()).poll_cancelled(growth, cx).is_ready() {
+                return Poll::Ready(Some(Err(Status::resource_exhausted(
+                    "quorate: open calls hold too many decompressed bytes",
+                ))));
+            }
             match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 Some(Ok(frame)) => self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default()),
                 Some(Err(error)) => return Poll::Ready(Some(Err(Status::from_error(error.into())))),
@@ -125,23 +131,26 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
 
 #[cfg(test)]
 mod tests {
-    use http_body_util::Empty;
+    use futures_util::{FutureExt, StreamExt, stream};
+    use http_body_util::{BodyExt, StreamBody};
 
     use super::*;
 
-    #[test]
-    fn open_calls_share_a_limit_for_decompressed_bytes() {
+    #[tokio::test]
+    async fn open_calls_share_a_limit_for_decompressed_bytes() {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(&vec![0; 16 << 20]).unwrap();
         let packed = encoder.finish().unwrap();
-        let open = || {
-            let mut call = Decompressed::new(Empty::<Bytes>::new(), 16 << 20);
-            call.buffer.extend_from_slice(&[&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat());
-            call.take_message().map(|_| call)
-        };
-        let mut calls: Vec<_> = (0..8).map(|_| open().unwrap()).collect();
-        assert_eq!(open().err().unwrap().code(), tonic::Code::ResourceExhausted);
-        calls.pop();
-        assert!(open().is_ok());
+        let message = Bytes::from([&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat());
+        let mut calls = Vec::new();
+        for _ in 0..9 {
+            let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))]).chain(stream::pending());
+            let mut call = Decompressed::new(StreamBody::new(frames), 16 << 20);
+            call.frame().await.unwrap().unwrap();
+            assert!(call.frame().now_or_never().is_none());
+            calls.push(call);
+        }
+        assert_eq!(calls[0].frame().await.unwrap().unwrap_err().code(), tonic::Code::ResourceExhausted);
+        assert!(calls[1].frame().now_or_never().is_none());
     }
 }

@@ -61,6 +61,11 @@ impl UnfinishedRequests {
         Self { table: Mutex::default(), bytes_max: BYTES_MAX.min(memory_max), complete_within: COMPLETE_WITHIN }
     }
 
+    /// Creates a table without a time limit, for other memory that open calls hold.
+    pub(super) fn of_open_calls(bytes_max: usize) -> Self {
+        Self { table: Mutex::default(), bytes_max, complete_within: Duration::MAX }
+    }
+
     /// Registers a request until the result is dropped.
     pub(crate) fn add(self: &Arc<Self>) -> UnfinishedRequest {
         let (keep, cancelled) = oneshot::channel();

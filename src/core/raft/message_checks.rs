@@ -53,6 +53,20 @@ pub(super) fn check(message: &wire::Message, own_term: u64, last_index: u64, uni
     }
 }
 
+/// Checks that the leader's log has the entry that this member began with. `committed` is the index
+/// and the term of the last committed entry. Only entries from before the first election have term 1.
+///
+/// # Panics
+/// If the logs began differently. No append could ever succeed.
+pub(super) fn assert_same_beginning(message: &wire::Message, own_term: u64, committed: (u64, u64)) {
+    let is_append = message.r#type == MessageType::MsgAppend as i32 && message.term >= own_term;
+    assert!(
+        !is_append || committed != (message.index, 1) || message.log_term == 1,
+        "this member was restored from a backup, but its leader began empty or was restored by another program; stop the \
+         cluster, and restore every member from the same file with the same program"
+    );
+}
+
 /// Checks that this member's log has every entry that the leader knows it to have.
 ///
 /// # Panics

@@ -279,6 +279,10 @@ impl Node {
         let plausible = message_checks::check(&message, own_term, last_index, self.unix_millis);
         if plausible.is_ok() {
             message_checks::assert_log_is_complete(&message, own_term, last_index);
+            let log = &self.raw.raft.raft_log;
+            if message.index == log.committed {
+                message_checks::assert_same_beginning(&message, own_term, log.commit_info());
+            }
         }
         match plausible.and_then(|()| convert::from_wire(message, self.options.id)) {
             Ok(message) if convert::only_forwards_proposals(&message) => {

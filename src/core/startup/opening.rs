@@ -16,7 +16,10 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::Backend,
-    data_dir::{DataDir, DataDirError, StoredIdentity, paths::state_file},
+    data_dir::{
+        DataDir, DataDirError, StoredIdentity,
+        paths::{log_dir, log_files, state_file},
+    },
     wal::{EngineLog, FileSizes},
 };
 
@@ -111,7 +114,10 @@ pub(crate) fn open_or_create(
 /// Returns why a member without an identity cannot join. If it has data, or its files cannot be read,
 /// that is the reason: `error` would call it empty, and scripts would delete it.
 pub(super) fn blame_directory(config: &ServerConfig, error: ServeError) -> ServeError {
-    if state_file(&config.data_dir).try_exists().is_ok_and(|exists| !exists) {
+    let log = log_dir(&config.data_dir, config.wal_dir.as_deref());
+    if state_file(&config.data_dir).try_exists().is_ok_and(|exists| !exists)
+        && log_files(&log).is_ok_and(|files| files.is_empty())
+    {
         return error;
     }
     let mut error = Some(error);

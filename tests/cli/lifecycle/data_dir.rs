@@ -277,20 +277,36 @@ async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start()
 /// Regression: its first entry looked like the start of the restored logs, and it served an empty store.
 #[tokio::test]
 async fn empty_founder_gets_the_data_of_restored_ones() {
+    let cluster = start_partly_restored(2).await;
+    let found = Clients::to(&cluster.members[0].endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
+    assert_eq!(found.into_inner().count, 1);
+}
+
+#[tokio::test]
+async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
+    let mut cluster = start_partly_restored(1).await;
+    let log = cluster.members[2].ready().await.unwrap_err();
+    assert!(log.contains("restore every member from the same file"), "{log}");
+}
+
+/// Starts empty founders and then `restored` members with the key `k`, three in all. Waits for the first.
+async fn start_partly_restored(restored: usize) -> Cluster {
     let source = Cluster::single().await;
     let snapshot = source.dir().join("snapshot");
     put(&mut source.clients().await, "k", "v").await;
     quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &source.members[0].endpoint()]);
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let members = &mut cluster.members;
-    members[2].start();
-    wait_until("the founder has begun", async || members[2].data_dir.join("member/identity").exists()).await;
-    for member in &mut members[..2] {
+    members[..3 - restored].iter_mut().for_each(Member::start);
+    wait_until("the founder has begun", async || members[0].data_dir.join("member/identity").exists()).await;
+    if restored == 1 {
+        members[0].ready().await.unwrap();
+    }
+    for member in &mut members[3 - restored..] {
         let args = member.creation_flags(&["snapshot", "restore", text(&snapshot), "--data-dir", text(&member.data_dir)]);
         quorate(&args.iter().map(String::as_str).collect::<Vec<_>>());
         member.start();
     }
-    members[2].ready().await.unwrap();
-    let found = Clients::to(&members[2].endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
-    assert_eq!(found.into_inner().count, 1);
+    members[0].ready().await.unwrap();
+    cluster
 }

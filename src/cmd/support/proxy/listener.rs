@@ -8,6 +8,7 @@ use rustix::process::{Resource, getrlimit};
 use tokio::{
     net::TcpListener,
     sync::{Notify, Semaphore},
+    time::timeout,
 };
 
 use quorate_core::security::tls::Socket;
@@ -16,7 +17,7 @@ use quorate_core::security::tls::Socket;
 const CONNECTIONS_MAX: u64 = 1 << 20;
 /// File descriptors that are not used for connections.
 const RESERVED_FILES: u64 = 32;
-/// Pause after a failure to accept.
+/// Pause after a failure to accept, and while the port is full.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Notified when a port has reached its limit of connections, so that idle ones can close.
@@ -48,7 +49,9 @@ impl Listener {
             if slots.available_permits() == 0 {
                 PORT_IS_FULL.notify_waiters();
             }
-            let slot = Arc::clone(&slots).acquire_owned().await?;
+            // The notification is repeated for connections that have sent their first request since.
+            let Ok(slot) = timeout(ACCEPT_PAUSE, Arc::clone(&slots).acquire_owned()).await else { continue };
+            let slot = slot?;
             match self.accept().await {
                 Ok((socket, client)) => {
                     let serving = serve(socket);

@@ -194,7 +194,11 @@ impl Passwords {
             _ => return Err(PasswordError::Busy),
         };
         match claimed {
-            Some(claimed) if is_right => self.remember(claimed, password, source),
+            Some(claimed) if is_right => {
+                // It was counted if it differs from the known password, but bcrypt accepts both.
+                self.wrong.lock().remove(&guess);
+                self.remember(claimed, password, source);
+            }
             _ if has_attempt => self.count_wrong(guess, login_key, clock),
             _ => return Err(PasswordError::Busy),
         }

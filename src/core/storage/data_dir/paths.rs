@@ -76,7 +76,7 @@ fn with_data(path: PathBuf) -> Result<PathBuf> {
 }
 
 /// Returns the files of our log in a directory.
-pub(crate) fn log_files(dir: &Path) -> Result<Vec<PathBuf>> {
+pub fn log_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut files = files_with_extension(dir, &["raftlog", "rewrite"])?;
     files.extend(Some(dir.join(DURABLE_MARK)).filter(|mark| mark.exists()));
     Ok(files)
