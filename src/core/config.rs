@@ -221,8 +221,10 @@ pub enum BootstrapError {
 
 impl ServerConfig {
     /// Returns whether a member or an etcd has used the data directory. Then the `initial_*` fields are ignored.
+    /// A database that cannot be read counts as data.
     pub fn has_data(&self) -> bool {
-        data_dir::is_used(&self.data_dir) || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref())
+        data_dir::is_used(&self.data_dir)
+            || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref()).unwrap_or(true)
     }
 
     /// Returns the peer URLs of the other members in `initial_cluster`.

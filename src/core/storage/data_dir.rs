@@ -230,14 +230,14 @@ impl DataDir {
     /// # Errors
     /// [`DataDirError::Locked`] if another process uses it, [`DataDirError::Etcd`] if it is etcd's.
     pub fn open(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
-        if has_etcd_files(root, wal_dir) {
+        if has_etcd_files(root, wal_dir)? {
             return Err(DataDirError::Etcd { path: root.display().to_string() });
         }
         let dir = Self::lock(root, wal_dir)?;
         dir.move_old_layout()?;
         // A newer build may use the files in another way.
-        if let Err(newer @ DataDirError::Newer { .. }) = read_identity(root) {
-            return Err(newer);
+        if let Err(error @ (DataDirError::Newer { .. } | DataDirError::Io { .. })) = read_identity(root) {
+            return Err(error);
         }
         dir.put_etcd_files_away()?;
         if !is_unfinished(root) {

@@ -357,12 +357,16 @@ async fn convert_differing(size: usize) -> Cluster {
     let mut clients = cluster.clients().await;
     clients.kv.put(PutRequest { value: "the-right-value".into(), ..auth::put("k") }).await.unwrap();
     for member in &cluster.members {
-        Clients::to(&member.endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
+        let mut clients = Clients::to(&member.endpoint()).await;
+        clients.kv.range(auth::range("k", "")).await.unwrap();
+        // This call makes etcd commit its database.
+        clients.maintenance.hash(etcdserverpb::HashRequest {}).await.unwrap();
     }
     let members = &mut cluster.members;
-    // The first member stops last. If it were behind, a snapshot would replace its data.
-    for member in members.iter_mut().rev() {
-        member.terminate().await;
+    // A clean stop hands the leadership over. A member would then be behind, and get the data of another in a snapshot.
+    members.iter_mut().for_each(Member::pause);
+    for member in &mut *members {
+        member.kill();
         member.add_flags(&["--compact-hash-check-time=1s"]);
     }
     // etcd's database has no checksums.

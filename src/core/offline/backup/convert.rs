@@ -36,7 +36,7 @@ const ENTRIES_PER_WRITE: usize = 256;
 /// A database without data and without a log is removed. etcd leaves one if its first start fails.
 pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
     let (root, wal_dir, database) = (&paths.data_dir, paths.wal_dir.as_deref(), state_file(&paths.data_dir));
-    if !has_etcd_files(root, wal_dir) {
+    if !has_etcd_files(root, wal_dir)? {
         return Ok(false);
     }
     check_no_own_files(root, wal_dir)?;

@@ -45,7 +45,7 @@ pub(super) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Ba
         Err(Errno::WOULDBLOCK) => return Err(BackupError::InUse { path: path.display().to_string() }),
         Err(error) => return Err(io_at(path)(error.into())),
     }
-    let file = if !check_digest && is_state_file(&file) { export_state_file(path)? } else { file };
+    let file = if !check_digest && is_state_file(&file).map_err(io_at(path))? { export_state_file(path)? } else { file };
     if check_digest {
         digest::verify(&file).map_err(at(path))?;
     }

@@ -41,7 +41,7 @@ pub enum VersionChange {
 /// # Errors
 /// If the directory is in use or damaged. Without `force`, also if it is older than 3.5.
 pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Result<VersionChange, BackupError> {
-    if data_dir::is_used(dir) && !data_dir::etcd_files::has_etcd_files(dir, None) {
+    if data_dir::is_used(dir) && !data_dir::etcd_files::has_etcd_files(dir, None)? {
         return Ok(VersionChange::NotNeeded);
     }
     let (folder, path) = (dir.join("member/snap"), dir.join("member/snap/db"));

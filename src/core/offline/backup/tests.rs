@@ -71,7 +71,7 @@ fn members_of_a_restored_cluster_begin_alike() {
         clusters.push(identity.cluster_id);
         let state = dir.open_state().unwrap();
         let log = EngineLog::open(dir.log()).unwrap().state().unwrap();
-        assert_eq!((log.last, log.hard_state), (LogPoint { index: 1, term: 1 }, HardState { term: 1, vote: 0, commit: 1 }));
+        assert_eq!((log.last, log.hard_state), (LogPoint { index: 4, term: 1 }, HardState { term: 1, vote: 0, commit: 4 }));
         let disk = state.read().unwrap();
         assert_eq!(Membership::load(disk.as_ref()).unwrap().len(), 3);
         assert_eq!(read_applied(disk.as_ref()).unwrap().configuration.voters.len(), 3);

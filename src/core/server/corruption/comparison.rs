@@ -85,8 +85,10 @@ impl Comparison {
     pub(crate) async fn run_incremental(self, interval: Duration) {
         let store = &self.server.state.store;
         let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
-        if self.server.state.is_etcd_mode() {
-            // Members of etcd may have differed, and the check at the start may have had no quorum.
+        // Members of etcd may have differed, and the check at the start may have had no quorum. So
+        // their last changes are compared until all agree.
+        let mut has_changes_of_etcd = self.server.state.is_etcd_mode();
+        if has_changes_of_etcd {
             checked -= REVISIONS_AT_START;
         }
         let mut previous = checked;
@@ -94,8 +96,11 @@ impl Comparison {
             self.server.clock.sleep(interval).await;
             let (current, compact) = (store.current_revision(), store.compact_revision());
             let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
-            // A new leader repeats the last interval, which its predecessor may have missed.
-            checked = if is_checked { current } else { previous };
+            has_changes_of_etcd &= !is_checked && self.is_responsible();
+            if !has_changes_of_etcd {
+                // A new leader repeats the last interval, which its predecessor may have missed.
+                checked = if is_checked { current } else { previous };
+            }
             previous = current;
             if self.is_responsible() && compact != compaction {
                 tracing::info!(revision = compact, "starting compact hash check");

@@ -144,9 +144,10 @@ pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: us
 }
 
 /// Whether a file begins as an LMDB file.
-pub fn is_state_file(file: &File) -> bool {
+pub fn is_state_file(file: &File) -> io::Result<bool> {
     let mut head = [0; PAGE_HEAD + 4];
-    read_at(file, &mut head, 0).is_ok() && number(&head[PAGE_HEAD..]) == u64::from(MAGIC)
+    let is_long_enough = file.metadata()?.len() >= head.len() as u64;
+    Ok(is_long_enough && file.read_exact_at(&mut head, 0).map(|()| number(&head[PAGE_HEAD..]))? == u64::from(MAGIC))
 }
 
 fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {

@@ -78,9 +78,12 @@ impl<F: ReadAt> Database<F> {
     }
 
     /// Whether a file begins as a bbolt file, however damaged its rest may be.
-    pub fn has_header(file: &F) -> bool {
+    pub fn has_header(file: &F) -> io::Result<bool> {
         let mut bytes = [0; META_READ_BYTES];
-        file.read_at(0, &mut bytes).is_ok() && u32_at(&bytes, HEADER_BYTES) == MAGIC
+        match file.read_at(0, &mut bytes) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(false),
+            read => read.map(|()| u32_at(&bytes, HEADER_BYTES) == MAGIC),
+        }
     }
 
     /// Returns the size of the pages in use. The rest of the file is a digest or unused.

@@ -40,8 +40,8 @@ pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
 }
 
 /// Whether the directory has etcd's database, or other files of etcd without a member of ours.
-pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> bool {
-    has_etcd_database(root) || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir))
+pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
+    Ok(has_etcd_database(root)? || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)))
 }
 
 /// Whether the directory has files that etcd writes only after its member has begun.
@@ -58,12 +58,21 @@ pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
     Ok(files.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.dev() != device).map(|file| file.len()).sum())
 }
 
-fn has_own_database(root: &Path) -> bool {
-    File::open(state_file(root)).is_ok_and(|file| is_state_file(&file))
+fn has_own_database(root: &Path) -> Result<bool> {
+    has_database(root, is_state_file)
 }
 
-fn has_etcd_database(root: &Path) -> bool {
-    File::open(state_file(root)).is_ok_and(|file| Database::has_header(&file))
+fn has_etcd_database(root: &Path) -> Result<bool> {
+    has_database(root, Database::has_header)
+}
+
+/// A failed read is an error, because the answer decides which files are removed.
+fn has_database(root: &Path, has_format: fn(&File) -> io::Result<bool>) -> Result<bool> {
+    let path = state_file(root);
+    match File::open(&path).and_then(|file| has_format(&file)) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(false),
+        found => found.map_err(io_error(&path)),
+    }
 }
 
 /// Returns the directory with etcd's log. That is `member/wal` if `wal_dir` has none, as after a
@@ -127,7 +136,7 @@ impl DataDir {
     /// Removes what an unfinished conversion has written.
     pub fn cancel_conversion(&self) -> Result<()> {
         // Another process may have finished a conversion just before this one got the lock.
-        if has_own_database(&self.root) {
+        if has_own_database(&self.root)? {
             return Err(DataDirError::Locked { path: self.root.display().to_string() });
         }
         remove_own_files(&self.root, &self.log)
@@ -146,7 +155,7 @@ impl DataDir {
     /// Completes a conversion that has replaced the database, or undoes an export that has not.
     pub(super) fn put_etcd_files_away(&self) -> Result<()> {
         let root = &self.root;
-        if (Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)) && !has_own_database(root) {
+        if (Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)) && !has_own_database(root)? {
             // etcd may have used its files since.
             return Err(DataDirError::StateLost { path: state_file(root).display().to_string() });
         }
@@ -169,7 +178,7 @@ impl DataDir {
 
 /// Completes or undoes an interrupted conversion or export. Returns whether the directory is etcd's.
 pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
-    let is_etcds = has_etcd_database(root);
+    let is_etcds = has_etcd_database(root)?;
     if is_etcds {
         check_no_own_files(root, wal_dir)?;
     }

@@ -75,7 +75,7 @@ fn with_data(path: PathBuf) -> Result<PathBuf> {
     if has_data { Ok(path) } else { Err(DataDirError::StateLost { path: path.display().to_string() }) }
 }
 
-/// Returns the files of our log in a directory.
+/// Returns the files of our log in a directory, with the end mark last.
 pub fn log_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut files = files_with_extension(dir, &["raftlog", "rewrite"])?;
     files.extend(Some(dir.join(DURABLE_MARK)).filter(|mark| mark.exists()));

@@ -86,7 +86,7 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
     let path = root.display().to_string();
     check_one_member(root)?;
-    if has_etcd_files(root, None) {
+    if has_etcd_files(root, None)? {
         return Err(DataDirError::Etcd { path });
     }
     let held = lock_if_present(&home(root), root)?;

@@ -106,8 +106,10 @@ impl EngineLog {
     /// Removes the log in `directory`, which may be damaged, and creates an empty one. Other files stay.
     pub fn recreate(directory: &Path) -> Result<Self, LogFault> {
         let io = |detail: String| LogFault::Io { place: directory.display().to_string(), detail };
-        for path in log_files(directory).map_err(|error| io(error.to_string()))? {
-            std::fs::remove_file(path).map_err(|error| io(error.to_string()))?;
+        // The end mark goes first. If it were left after a crash, the log would count as damaged.
+        for path in log_files(directory).map_err(|error| io(error.to_string()))?.iter().rev() {
+            let removed = std::fs::remove_file(path).and_then(|()| std::fs::File::open(directory)?.sync_all());
+            removed.map_err(|error| io(error.to_string()))?;
         }
         Self::open(directory)
     }
