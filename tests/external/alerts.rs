@@ -207,7 +207,7 @@ async fn full_and_fragmented_database() {
             header_revision(&clients.kv.delete_range(request).await.unwrap().into_inner().header)
         };
         delete(b"a/", b"a0").await;
-        // A compaction keeps the deletes of its own revision, so that one is small.
+        // A compaction keeps the deletes of the revision at which it compacts. So the last delete removes few keys.
         let revision = delete(b"b/", b"b/\x08").await;
         clients.kv.compact(CompactionRequest { revision, physical: true }).await.unwrap();
         // etcd notices free pages only at its next commits.
