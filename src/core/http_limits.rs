@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use http::Uri;
 use hyper::server::conn::{http1, http2};
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::rt::TokioTimer;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tonic::transport::{Endpoint, Server};
 
@@ -74,8 +74,13 @@ pub fn http1_server() -> http1::Builder {
 
 /// Returns the settings for a client's HTTP/2 connection. As in etcd, a zero interval or timeout
 /// turns pings off.
-pub fn http2_server(streams_max: Option<u32>, ping_interval: Duration, ping_timeout: Duration) -> http2::Builder<TokioExecutor> {
-    let mut builder = http2::Builder::new(TokioExecutor::new());
+pub fn http2_server<E>(
+    executor: E,
+    streams_max: Option<u32>,
+    ping_interval: Duration,
+    ping_timeout: Duration,
+) -> http2::Builder<E> {
+    let mut builder = http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
         .max_concurrent_streams(streams_max)

@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use futures_util::future::BoxFuture;
 use http::{Request, Response, Version, header::CONTENT_TYPE};
 use hyper::{body::Incoming, service::service_fn};
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::time::timeout;
 use tonic::body::Body;
 
@@ -76,7 +76,8 @@ impl Port {
             }
             Protocol::Http2 => {
                 let streams_max = Some(flags.max_concurrent_streams).filter(|limit| *limit > 0);
-                let http2 = http2_server(streams_max, flags.grpc_keepalive_interval, flags.grpc_keepalive_timeout);
+                let http2 =
+                    http2_server(TokioExecutor::new(), streams_max, flags.grpc_keepalive_interval, flags.grpc_keepalive_timeout);
                 http2.serve_connection(io, service).await
             }
         };

@@ -28,7 +28,6 @@ use super::grpc::{
     space_quota::{LEASE_COST_BYTES, check_space},
 };
 use crate::{
-    background::spawn_task,
     limits,
     peer::{LeaderFuture, LeaderLink},
     security::{audit::Change, users::Caller},
@@ -286,7 +285,8 @@ impl lease_server::Lease for LeaseService {
         let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
         let (answers, stream) = mpsc::channel(ANSWERS_AHEAD);
         let (service, requests) = (self.clone(), request.into_inner());
-        spawn_task(async move {
+        // Renewals must continue while the client has no capacity for their responses.
+        credentials.clone().spawn(async move {
             tokio::select! {
                 () = answers.closed() => {}
                 () = service.serve_keep_alives(&credentials, requests, &answers) => {}

@@ -41,6 +41,7 @@ use super::{
     bind::Accepted,
     body::OutgoingBody,
     call_metrics::RequestBody,
+    calls::{CallQueue, WithCalls},
     connection_info::{AfterUpgrade, ConnectionInfo},
     connections::CloseReason,
     http::HttpHandler,
@@ -182,6 +183,7 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
                 source,
                 usage,
                 after_upgrade: AfterUpgrade::default(),
+                calls: (protocol == Protocol::Http2).then(CallQueue::default),
             }),
             limits,
         };
@@ -250,16 +252,16 @@ async fn handle_requests<G, GB, H>(
     GB: OutgoingBody,
     H: HttpHandler,
 {
-    let (handler, new_calls) = (Arc::new(handler), io.new_calls());
+    let handler = Arc::new(handler);
     let short_calls = (protocol == Protocol::Http1).then(|| io.allow_half_close());
     let shared_handler = Arc::clone(&handler);
     let service = service_fn(move |request: Request<Incoming>| {
         let short_call = short_calls.as_ref().filter(|_| !H::may_wait(request.uri())).cloned();
-        Arc::clone(&shared_handler).handle(request, new_calls.clone(), short_call)
+        Arc::clone(&shared_handler).handle(request, short_call)
     });
     let (limits, remote) = (&handler.limits, &*handler.connection.address);
-    let ended = match protocol {
-        Protocol::Http1 => {
+    let ended = match handler.connection.calls.clone() {
+        None => {
             let connection = http1_server().serve_connection(TokioIo::new(io), service).with_upgrades();
             let close = &mut close_requested;
             let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
@@ -274,9 +276,10 @@ async fn handle_requests<G, GB, H>(
                 _ => ended,
             }
         }
-        Protocol::Http2 => {
-            let connection = limits.http2.serve_connection(TokioIo::new(io), service);
-            run_until_closed(pin!(connection), stop, &mut close_requested, |connection| connection.graceful_shutdown()).await
+        Some(calls) => {
+            let connection = pin!(limits.http2(calls.clone()).serve_connection(TokioIo::new(io), service));
+            let connection = pin!(WithCalls::new(connection, calls));
+            run_until_closed(connection, stop, &mut close_requested, |mut all| all.connection().graceful_shutdown()).await
         }
     };
     match ended {

@@ -224,7 +224,7 @@ mod tests {
     /// Returns what the server gets if the bytes arrive in two parts.
     fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
         let (mut read, parts) = (Vec::new(), AsyncReadExt::chain(&bytes[..split], &bytes[split..]));
-        let (_, mut stream) = ClientStream::open(parts).now_or_never().unwrap()?;
+        let (_, mut stream) = ClientStream::open(tokio::io::join(parts, tokio::io::sink())).now_or_never().unwrap()?;
         // The stream pauses after some reads, to let other tasks run.
         std::iter::repeat_with(|| stream.read_to_end(&mut read).now_or_never()).flatten().next().unwrap().map(|_| read)
     }

@@ -73,8 +73,6 @@ pub(crate) struct Call {
     method: Arc<MethodMetrics>,
     /// `None` once the call has ended.
     report: Option<CallReport>,
-    /// Counters of streams that failed to send and to receive, for methods that have them.
-    failures: Option<[IntCounter; 2]>,
     /// How long the client waits.
     timeout: Option<Duration>,
 }
@@ -86,16 +84,18 @@ impl Call {
         method.started.inc();
         let version = header(request.headers(), "client-api-version").and_then(|version| version.to_str().ok());
         metrics.client_request(method.kind == CallKind::Unary, version);
-        let api = match method.name.as_str() {
-            "etcdserverpb.Watch/Watch" => Some("watch"),
-            "etcdserverpb.Lease/LeaseKeepAlive" => Some("lease-keepalive"),
-            _ => None,
-        };
-        let failures = api.map(|api| ["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])));
+        method.failures.get_or_init(|| {
+            let api = match method.name.as_str() {
+                "etcdserverpb.Watch/Watch" => "watch",
+                "etcdserverpb.Lease/LeaseKeepAlive" => "lease-keepalive",
+                _ => return None,
+            };
+            Some(["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])))
+        });
         let client = request.extensions().get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.address));
         let report = reports.begin(&method, request.headers(), client.unwrap_or_default());
         let timeout = header(request.headers(), "grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
-        Some(Self { method, report: Some(report), failures, timeout })
+        Some(Self { method, report: Some(report), timeout })
     }
 
     /// The record of its stages.
@@ -119,7 +119,7 @@ impl Call {
         if let Some(histogram) = &self.method.handling_seconds {
             histogram.observe(took.as_secs_f64());
         }
-        match (&self.failures, code) {
+        match (self.method.failures.get().and_then(Option::as_ref), code) {
             (None, _) | (_, Code::Ok | Code::Cancelled) => {}
             (Some([send, _]), Code::Unavailable) => send.inc(),
             (Some([_, receive]), _) => receive.inc(),

@@ -4,7 +4,7 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
 use parking_lot::Mutex;
 
-use super::connections::ConnectionUsage;
+use super::{calls::CallQueue, connections::ConnectionUsage};
 use crate::security::users::Source;
 
 /// Information about a connection that does not depend on its requests.
@@ -17,6 +17,8 @@ pub(crate) struct ConnectionInfo {
     /// What the client uses over this connection.
     pub usage: Arc<ConnectionUsage>,
     pub after_upgrade: AfterUpgrade,
+    /// Runs work in the task of the connection. `None` in HTTP/1.
+    pub calls: Option<CallQueue>,
 }
 
 /// Work that continues on a connection after its last HTTP request has changed the protocol. The

@@ -3,12 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use hyper::server::conn::http2;
-use hyper_util::rt::TokioExecutor;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
-    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
-    unfinished_requests::UnfinishedRequests,
+    call_reports::CallReports, calls::CallQueue, connections::Connections, host_whitelist::HostWhitelist,
+    rejections::RejectionLog, traces::Traces, unfinished_requests::UnfinishedRequests,
 };
 use crate::{
     config::ServerConfig,
@@ -44,7 +43,9 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
-    pub(super) http2: Arc<http2::Builder<TokioExecutor>>,
+    streams_max: u32,
+    /// The interval and the timeout of pings.
+    pings: (Duration, Duration),
     pub(super) rejections: Arc<RejectionLog>,
     pub(super) handshakes: Arc<Handshakes>,
     pub(super) hosts: Arc<HostWhitelist>,
@@ -64,10 +65,10 @@ impl ConnectionLimits {
     }
 
     pub(super) fn with_slots(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize, slots: usize) -> Self {
-        let streams_max = Some(config.max_concurrent_streams.min(STREAMS_MAX));
         Self {
             slots: Arc::new(Semaphore::new(slots)),
-            http2: Arc::new(http2_server(streams_max, config.grpc_keepalive_interval, config.grpc_keepalive_timeout)),
+            streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
+            pings: (config.grpc_keepalive_interval, config.grpc_keepalive_timeout),
             rejections: Arc::default(),
             reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, None)),
             handshakes: Handshakes::new(HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION), HANDSHAKE_TIMEOUT),
@@ -76,6 +77,11 @@ impl ConnectionLimits {
             connections: Arc::new(Connections::new(budget, calls_bytes)),
             pass_certificate: config.client_tls.client_cert_auth,
         }
+    }
+
+    /// Returns the settings for an HTTP/2 connection whose calls go to `calls`.
+    pub(super) fn http2(&self, calls: CallQueue) -> http2::Builder<CallQueue> {
+        http2_server(calls, Some(self.streams_max), self.pings.0, self.pings.1)
     }
 
     /// Sends sampled calls to `traces`.

@@ -3,6 +3,7 @@
 //! ```text
 //! limits       wait for a free slot
 //! accept       accept, TLS handshake, run HTTP/1 or HTTP/2
+//! calls        run the calls of an HTTP/2 connection in its task
 //! socket       detect the protocol, pace the reads
 //! authority    replace an `:authority` that the library would refuse
 //! requests     count each request and its response
@@ -29,6 +30,7 @@ mod bind;
 pub(crate) mod body;
 pub(crate) mod call_metrics;
 pub(crate) mod call_reports;
+mod calls;
 pub(crate) mod connection_info;
 pub(crate) mod connections;
 pub(crate) mod early;

@@ -68,10 +68,8 @@ where
     pub(crate) async fn handle(
         self: Arc<Self>,
         request: Request<Incoming>,
-        new_call: CallCount,
         short_call: Option<CallCount>,
     ) -> Result<Response<CountedBody<GB>>, Infallible> {
-        drop(new_call);
         let usage = Arc::clone(&self.connection.usage);
         let Some(call) = usage.begin_call() else {
             let refused = Status::resource_exhausted("quorate: this connection has too many calls in progress").into_http();

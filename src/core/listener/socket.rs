@@ -1,7 +1,7 @@
 //! A client's connection as HTTP sees it.
 //!
-//! It detects the protocol, passes HTTP/2 through [`AnyAuthority`], and reads no faster than calls
-//! start. In HTTP/1 it lets a client that has closed its sending side receive its response.
+//! It detects the protocol, passes HTTP/2 through [`AnyAuthority`], reads no faster than calls
+//! start, and joins small writes. In HTTP/1 it lets a client that has closed its sending side receive its response.
 
 use std::{
     io::{self, IoSlice},
@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
     time::{Sleep, sleep},
@@ -18,9 +19,11 @@ use tokio::{
 
 use super::authority::{AnyAuthority, PREFACE};
 
-/// Reads in a row before other tasks have their turn. One read may contain more than 100 calls, and
+/// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
 const READS_PER_TURN: usize = 2;
+/// Bytes of HTTP/2 frames that are joined into one write. Frames of half this size are not copied.
+const JOINED_BYTES_MAX: usize = 16 * 1024;
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
@@ -34,16 +37,60 @@ pub enum Protocol {
 
 /// A connection whose protocol is known.
 ///
-/// Each call is a task. If one client opened thousands of calls at once, the tasks of all other
-/// clients would have to wait behind them. So after [`READS_PER_TURN`], the connection is not read
-/// until its calls have started.
+/// A client may open thousands of calls at once. So after [`READS_PER_TURN`], the connection lets the
+/// calls start that it has read.
 pub struct ClientStream<IO> {
     io: IO,
     input: AnyAuthority,
-    /// The calls that have not started.
-    new_calls: CallCount,
     reads: usize,
     half_close: Option<HalfClose>,
+    /// `None` in HTTP/1.
+    output: Option<Output>,
+}
+
+/// Frames that are not written yet.
+///
+/// The HTTP/2 library writes and flushes each frame of more than 256 bytes separately. So a flush
+/// only makes the connection run again, and the frames are written before its next read.
+#[derive(Default)]
+struct Output {
+    bytes: BytesMut,
+    /// Whether bytes were added since the last flush.
+    is_new: bool,
+}
+
+impl Output {
+    fn poll_add(
+        &mut self,
+        io: &mut (impl AsyncWrite + Unpin),
+        cx: &mut Context<'_>,
+        data: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let length: usize = data.iter().map(|part| part.len()).sum();
+        let is_large = length >= JOINED_BYTES_MAX / 2;
+        if is_large || self.bytes.len() + length > JOINED_BYTES_MAX {
+            ready!(self.poll_write(io, cx))?;
+        }
+        self.is_new = true;
+        if is_large {
+            return Pin::new(io).poll_write_vectored(cx, data);
+        }
+        self.bytes.reserve(if self.bytes.is_empty() { JOINED_BYTES_MAX } else { length });
+        data.iter().for_each(|part| self.bytes.extend_from_slice(part));
+        Poll::Ready(Ok(length))
+    }
+
+    fn poll_write(&mut self, io: &mut (impl AsyncWrite + Unpin), cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.bytes.is_empty() {
+            match ready!(Pin::new(&mut *io).poll_write(cx, &self.bytes))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.bytes.advance(written),
+            }
+        }
+        // An idle connection keeps no buffer.
+        self.bytes = BytesMut::new();
+        Pin::new(io).poll_flush(cx)
+    }
 }
 
 /// Counts calls of a connection: each holds a clone.
@@ -100,7 +147,10 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
         }
         let protocol = if first == PREFACE { Protocol::Http2 } else { Protocol::Http1 };
         let input = AnyAuthority::new(&first[..len]);
-        Ok((protocol, Self { io, input, new_calls: CallCount::default(), reads: 0, half_close: None }))
+        Ok((
+            protocol,
+            Self { io, input, reads: 0, half_close: None, output: (protocol == Protocol::Http2).then(Output::default) },
+        ))
     }
 }
 
@@ -109,47 +159,33 @@ impl<IO> ClientStream<IO> {
         &self.io
     }
 
-    /// Returns the count of calls that have not started.
-    pub(super) fn new_calls(&self) -> CallCount {
-        self.new_calls.clone()
-    }
-
     /// Returns a count for the calls that are answered even if the client stops sending.
     pub(super) fn allow_half_close(&mut self) -> CallCount {
         self.half_close.insert(HalfClose::default()).calls.clone()
     }
 
-    fn note_write(&mut self) {
-        if let Some(half_close) = &mut self.half_close {
-            half_close.has_unflushed = true;
-        }
-    }
-
     /// Returns `Ready` if the connection may read.
     fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
-        if self.reads > READS_PER_TURN && self.new_calls.is_zero() {
-            self.reads = 0;
-        }
         if self.reads < READS_PER_TURN {
             return Poll::Ready(());
         }
-        self.reads = READS_PER_TURN + 1;
+        self.reads = 0;
         cx.waker().wake_by_ref();
         Poll::Pending
     }
 }
 
-impl<IO: AsyncRead + Unpin> AsyncRead for ClientStream<IO> {
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
+        // If the client does not take all, the connection is woken when it takes more.
+        if let Some(Poll::Ready(written)) = this.output.as_mut().map(|output| output.poll_write(&mut this.io, cx)) {
+            written?;
+        }
         ready!(this.poll_turn(cx));
         let before = buffer.remaining();
         let read = this.input.poll_read(&mut this.io, cx, buffer);
-        if read.is_ready() {
-            this.reads += 1;
-        } else if this.new_calls.is_zero() {
-            this.reads = 0;
-        }
+        this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
         ready!(read)?;
         if let Some(half_close) = &mut this.half_close
             && buffer.remaining() == before
@@ -163,21 +199,32 @@ impl<IO: AsyncRead + Unpin> AsyncRead for ClientStream<IO> {
 }
 
 impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        self.note_write();
-        Pin::new(&mut self.io).poll_write(cx, data)
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(cx, &[IoSlice::new(data)])
     }
 
     fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        self.note_write();
-        Pin::new(&mut self.io).poll_write_vectored(cx, data)
+        let this = &mut *self;
+        if let Some(half_close) = &mut this.half_close {
+            half_close.has_unflushed = true;
+        }
+        match &mut this.output {
+            Some(output) => output.poll_add(&mut this.io, cx, data),
+            None => Pin::new(&mut this.io).poll_write_vectored(cx, data),
+        }
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
+        self.output.is_some() || self.io.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if let Some(output) = &mut self.output {
+            if std::mem::take(&mut output.is_new) {
+                cx.waker().wake_by_ref();
+            }
+            return Poll::Ready(Ok(()));
+        }
         ready!(Pin::new(&mut self.io).poll_flush(cx))?;
         if let Some(half_close) = &mut self.half_close {
             half_close.note_flush(cx);
@@ -186,7 +233,11 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
+        let this = &mut *self;
+        if let Some(output) = &mut this.output {
+            ready!(output.poll_write(&mut this.io, cx))?;
+        }
+        Pin::new(&mut this.io).poll_shutdown(cx)
     }
 }
 
@@ -194,14 +245,14 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 mod tests {
     use std::task::Waker;
 
-    use tokio::io::{AsyncWriteExt, repeat};
+    use tokio::io::{AsyncWriteExt, join, repeat, sink};
 
     use super::*;
 
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {
         for buffer_len in 1..8 {
-            let (_, mut stream) = ClientStream::open(AsyncReadExt::chain(&b"abc"[..], &b"defg"[..])).await.unwrap();
+            let (_, mut stream) = ClientStream::open(join(AsyncReadExt::chain(&b"abc"[..], &b"defg"[..]), sink())).await.unwrap();
             let mut read = Vec::new();
             loop {
                 let mut buffer = vec![0; buffer_len];
@@ -231,8 +282,7 @@ mod tests {
     /// seconds.
     #[tokio::test]
     async fn connection_reads_no_faster_than_its_calls_start() {
-        let (_, mut stream) = ClientStream::open(repeat(7)).await.unwrap();
-        let new_calls = stream.new_calls();
+        let (_, mut stream) = ClientStream::open(join(repeat(7), sink())).await.unwrap();
         let mut reads = || {
             let mut read = || {
                 let mut cx = Context::from_waker(Waker::noop());
@@ -241,9 +291,5 @@ mod tests {
             (0..1000).take_while(|_| read().is_ready()).count()
         };
         assert_eq!((reads(), reads()), (READS_PER_TURN, READS_PER_TURN), "other tasks run in between");
-        let call = new_calls.clone();
-        assert_eq!((reads(), reads()), (0, 0), "one call has not started");
-        drop(call);
-        assert_eq!(reads(), READS_PER_TURN);
     }
 }

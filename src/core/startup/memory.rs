@@ -30,6 +30,14 @@ pub(crate) fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
 }
 
+/// Turns transparent huge pages off for this process. With them, each thread that touches a few bytes
+/// of a new area would occupy 2 MiB.
+pub(crate) fn avoid_huge_pages() {
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::debug!(%error, "huge pages stay in use");
+    }
+}
+
 /// Makes the allocator return free memory to the system, as long as the member runs.
 ///
 /// mimalloc does so only when one of its pages becomes free. An idle member would keep the memory

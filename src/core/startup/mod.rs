@@ -66,8 +66,6 @@ pub struct Hooks {
     pub set_log_level: SetLogLevel,
 }
 
-/// Fewest threads that serve clients. With fewer, the work of one connection delays the others.
-const CLIENT_WORKERS_MIN: usize = 4;
 /// How often a tokio worker takes a task from the global queue, where other threads wake tasks. By
 /// default it runs up to 60 local tasks first, so a client that sends very many requests would
 /// delay the responses of all others.
@@ -90,6 +88,7 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// even then.
 pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
+    memory::avoid_huge_pages();
     if needs_new_layout(&config.data_dir) {
         DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
     }
@@ -97,7 +96,7 @@ pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> R
     // members then, because it needs them for the repair.
     config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let clients = runtime("client", cores.max(CLIENT_WORKERS_MIN))?;
+    let clients = runtime("client", cores)?;
     let peers = runtime("peer", 1)?;
     let ended = {
         let _inside = clients.enter();

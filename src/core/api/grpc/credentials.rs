@@ -11,10 +11,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Extensions, HeaderMap};
+use hyper::rt::Executor;
 use tonic::{Request, Status};
 
 use super::error::ApiError;
 use crate::{
+    background::spawn_task,
     listener::{body::header, connection_info::ConnectionInfo, connections::ConnectionUsage},
     security::{
         tls::PeerCertificate,
@@ -103,6 +105,14 @@ impl RequestCredentials {
     /// What the client uses over its connection. `None` for calls inside this process.
     pub fn usage(&self) -> Option<&Arc<ConnectionUsage>> {
         self.connection.as_ref().map(|connection| &connection.usage)
+    }
+
+    /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and ends with it.
+    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        match self.connection.as_ref().and_then(|connection| connection.calls.as_ref()) {
+            Some(calls) => calls.execute(work),
+            None => drop(spawn_task(work)),
+        }
     }
 
     /// The client's address.

@@ -1,6 +1,9 @@
 //! Metrics of gRPC calls. Each method's counters are found by its path, without a lookup of labels.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::HashMap,
+    sync::{Arc, OnceLock},
+};
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
 
@@ -64,6 +67,8 @@ pub struct MethodMetrics {
     pub messages_sent: IntCounter,
     /// Only with extensive metrics.
     pub handling_seconds: Option<Histogram>,
+    /// From the first call on: the counters of streams that failed to send and to receive, if it has them.
+    pub failures: OnceLock<Option<[IntCounter; 2]>>,
     handled: Vec<IntCounter>,
 }
 
@@ -109,6 +114,7 @@ impl GrpcMetrics {
                 messages_received: received.with_label_values(&labels),
                 messages_sent: sent.with_label_values(&labels),
                 handling_seconds: handling.as_ref().map(|histogram| histogram.with_label_values(&labels)),
+                failures: OnceLock::new(),
                 handled: GRPC_CODES.iter().map(with_code).collect(),
             };
             (format!("/{}/{}", method.service, method.name), Arc::new(metrics))
