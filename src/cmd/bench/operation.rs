@@ -29,6 +29,7 @@ pub(crate) enum OperationArgs {
     Login(login::LoginArgs),
     #[command(visible_alias = "k8s")]
     Kubernetes(kubernetes::KubernetesArgs),
+    Objects(kubernetes::stored::StoredArgs),
     Mvcc(mvcc::MvccArgs),
 }
 
@@ -72,6 +73,7 @@ impl OperationArgs {
             OperationArgs::WatchLatency(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Lease(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Kubernetes(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::Objects(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Login(_) => Box::pin(login::run(pool, load)),
             OperationArgs::Mvcc(_) => bail!("this benchmark uses no endpoints: remove --vs"),
         };

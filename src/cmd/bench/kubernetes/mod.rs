@@ -10,6 +10,7 @@
 
 mod encoding;
 mod objects;
+pub(super) mod stored;
 
 use std::{
     cell::{Cell, RefCell},

@@ -1,7 +1,8 @@
 //! `suite`: compares Quorate with another server under each load of a table.
 //!
 //! Both sides get new [`servers`] for each load, so that no load inherits data or memory from an
-//! earlier one. The rounds of a load alternate between the sides.
+//! earlier one. Only the loads on stored objects share their servers, because writing those takes long.
+//! The rounds of a load alternate between the sides.
 
 mod servers;
 
@@ -13,7 +14,8 @@ use serde::Serialize;
 
 use super::{
     flags::Shared,
-    operation::Benchmark,
+    kubernetes::stored::StoredObjects,
+    operation::{Benchmark, OperationArgs},
     versus::{self, Comparison},
 };
 use crate::cmd::support::{error::note, signals::Signals};
@@ -23,7 +25,7 @@ pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);
 
 /// The names of the loads, with their arguments.
-const LOADS: [(&str, &str); 13] = [
+const LOADS: [(&str, &str); 25] = [
     ("put-1", "put --val-size 256"),
     ("put-100", "put --val-size 256 --clients 100 --conns 12"),
     ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
@@ -37,6 +39,18 @@ const LOADS: [(&str, &str); 13] = [
     ("keep-alive", "lease --clients 1000 --conns 90"),
     ("watch", "watch --streams 10 --watchers-per-stream 100 --total 2000 --clients 10 --conns 10"),
     ("kubernetes", "kubernetes --clients 100 --conns 3"),
+    ("objects-create", "objects create --clients 100"),
+    ("objects-count", "objects count"),
+    ("objects-first", "objects first"),
+    ("objects-page", "objects page"),
+    ("objects-pages", "objects pages"),
+    ("objects-folder", "objects folder"),
+    ("objects-keys", "objects keys"),
+    ("objects-key-history", "objects key-history"),
+    ("objects-folder-history", "objects folder-history"),
+    ("objects-hash", "objects hash"),
+    ("objects-compact", "objects compact"),
+    ("objects-deleted", "objects deleted"),
 ];
 /// Writes the keys for the loads that read.
 const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
@@ -57,6 +71,8 @@ pub(crate) struct SuiteArgs {
     /// Directory for the temporary data of the servers, on the disk to measure
     #[arg(long, default_value = ".")]
     dir: PathBuf,
+    #[command(flatten)]
+    objects: StoredObjects,
 }
 
 /// The results of all loads.
@@ -92,12 +108,13 @@ impl SuiteArgs {
         let mut suite = Suite { a, b: String::new(), members: self.members, loads: Vec::new(), incomplete: None };
         let loads: Vec<_> =
             LOADS.iter().filter(|(name, _)| self.only.is_empty() || self.only.iter().any(|only| only == name)).collect();
+        let mut kept = None;
         for (n, &&(name, arguments)) in loads.iter().enumerate() {
             note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
             let compared = tokio::select! {
                 biased;
                 () = signals.wait() => Err(anyhow!("interrupted")),
-                compared = Box::pin(self.compare(shared, command, arguments)) => compared,
+                compared = Box::pin(self.compare(shared, command, arguments, &mut kept)) => compared,
             };
             match compared.with_context(|| format!("load {name}")) {
                 Ok((comparison, version)) => {
@@ -111,12 +128,22 @@ impl SuiteArgs {
         Ok(suite)
     }
 
-    /// Runs one load. Also returns the version that the other server reports.
-    async fn compare(&self, shared: &Shared, command: &str, arguments: &str) -> anyhow::Result<(Comparison, String)> {
-        let (ours, theirs) = tokio::try_join!(
-            Servers::start(None, self.members, &self.dir),
-            Servers::start(Some(command), self.members, &self.dir)
-        )?;
+    /// Runs one load. Also returns the version that the other server reports. `kept` are the servers that
+    /// have the stored objects.
+    async fn compare(
+        &self,
+        shared: &Shared,
+        command: &str,
+        arguments: &str,
+        kept: &mut Option<(Servers, Servers)>,
+    ) -> anyhow::Result<(Comparison, String)> {
+        let (ours, theirs) = match kept.take() {
+            Some(servers) => servers,
+            None => tokio::try_join!(
+                Servers::start(None, self.members, &self.dir),
+                Servers::start(Some(command), self.members, &self.dir)
+            )?,
+        };
         if arguments.starts_with("range") {
             let fill = parse(FILL)?;
             for servers in [&ours, &theirs] {
@@ -141,7 +168,13 @@ impl SuiteArgs {
             dial_timeout: shared.dial_timeout,
             ..cli.shared
         };
-        Ok((versus::compare(&cli.shared, &cli.operation).await?, theirs.version.clone()))
+        if let OperationArgs::Objects(args) = &mut cli.operation {
+            args.objects = self.objects;
+            cli.shared.rounds = if args.is_run_once() { 1 } else { shared.rounds };
+        }
+        let compared = (versus::compare(&cli.shared, &cli.operation).await?, theirs.version.clone());
+        *kept = matches!(cli.operation, OperationArgs::Objects(_)).then_some((ours, theirs));
+        Ok(compared)
     }
 }
 
@@ -150,12 +183,12 @@ impl Suite {
     pub(crate) fn text(&self) -> String {
         let mut out =
             format!("A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n", self.a, self.b, self.members);
-        out += "Load                per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";
+        out += "Load                      per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";
         let cell = |figure: Option<f64>, digits| figure.map_or(String::new(), |figure| format!("{figure:.digits$}"));
         for LoadResult { name, comparison: Comparison { a, b, ratio, .. }, .. } in &self.loads {
             for (name, side, median, ratio) in [(*name, 'A', &a.median, ratio.requests_per_second), ("", 'B', &b.median, None)] {
                 out += &format!(
-                    "{name:<17}{side}{:>12.0}{:>7}{:>11.2}{:>10}{:>13}{:>8}\n",
+                    "{name:<23}{side}{:>12.0}{:>7}{:>11.2}{:>10}{:>13}{:>8}\n",
                     median.requests_per_second,
                     cell(ratio, 2),
                     median.p99_us / 1e3,
