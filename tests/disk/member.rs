@@ -306,5 +306,5 @@ pub fn copy_rows(from: &dyn Durable, to: &dyn Durable) -> Result<(), String> {
     for part in rows.chunks(rows.len().div_ceil(2).max(1)) {
         to.commit(&mut |batch| part.iter().try_for_each(|(table, key, value)| batch.append(*table, key, value))).map_err(text)?;
     }
-    Ok(())
+    quorate_storage::backend::index::convert(to).map_err(text)
 }

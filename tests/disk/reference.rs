@@ -115,12 +115,10 @@ pub fn digest(durable: &dyn Durable) -> Result<u32, String> {
 
 /// Calls `each` for every row of every table.
 pub fn each_row(disk: &dyn DurableRead, mut each: impl FnMut(Table, &[u8], &[u8])) -> Result<(), String> {
-    for table in Table::ALL {
-        for row in disk.scan(table, &[]).map_err(|error| error.to_string())? {
-            let (key, value) = row.map_err(|error| error.to_string())?;
-            each(table, key, value);
-        }
-    }
+    quorate_testing::flat_rows(disk)
+        .map_err(|error| error.to_string())?
+        .iter()
+        .for_each(|(table, key, value)| each(*table, key, value));
     Ok(())
 }
 

@@ -5,10 +5,12 @@
 //! - [`mangle`] gives malformed input to readers of external bytes.
 
 mod clock;
+mod flat_rows;
 pub mod mangle;
 mod memory_log;
 mod memory_store;
 
 pub use clock::SimulatedClock;
+pub use flat_rows::flat_rows;
 pub use memory_log::MemoryLog;
 pub use memory_store::MemoryStore;

@@ -47,10 +47,6 @@ impl DurableRead for MemoryRead {
         Ok(self.0[table as usize].get(key).map(Vec::as_slice))
     }
 
-    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>> {
-        Ok(self.0[table as usize].range(key.to_vec()..).next().map(|(k, v)| (k.as_slice(), v.as_slice())))
-    }
-
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         Ok(Box::new(self.0[table as usize].range(from.to_vec()..).map(|(k, v)| Ok((k.as_slice(), v.as_slice())))))
     }
@@ -67,6 +63,10 @@ impl DurableRead for MemoryRead {
 struct MemoryBatch(Tables);
 
 impl Batch for MemoryBatch {
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        Ok(self.0[table as usize].get(key).map(Vec::as_slice))
+    }
+
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         self.0[table as usize].insert(key.to_vec(), value.to_vec());
         Ok(())

@@ -1,9 +1,8 @@
 //! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, the
 //! TTLs of the v2 API, the repair of members, and the end of etcd mode.
 
-use std::{panic::resume_unwind, thread, time::Duration};
+use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::alarm_request::AlarmAction,
     storage::{
@@ -29,7 +28,7 @@ use quorate_state::{
     apply::Command,
     key_range::KeyRange,
     membership::format_of,
-    mvcc::{MvccStore, RevisionRefusal, View, middle_key, usage_by_prefix},
+    mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
     tree::Scope,
 };
@@ -85,16 +84,6 @@ impl ExtensionsService {
     }
 }
 
-/// Counts the usage of a prefix with two threads.
-fn count_in_halves(store: &MvccStore, view: &View, prefix: &Bytes, depth: usize) -> Result<UsageResponse, BackendError> {
-    let (middle, revision) = (middle_key(view, prefix)?, view.upper().main);
-    thread::scope(|scope| {
-        let upper = scope.spawn(|| usage_by_prefix(&View::new(store.backend().state(), revision), prefix, depth, &middle, None));
-        let lower = usage_by_prefix(view, prefix, depth, prefix, Some(&middle))?;
-        Ok(lower.join(upper.join().unwrap_or_else(|panic| resume_unwind(panic))?, prefix.clone()))
-    })
-}
-
 /// Refuses a command that a member of an earlier build would stop at, or ignore.
 pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
     let is_old = |id| server.transport.version_of(id).is_some_and(|version| format_of(&version) < 2);
@@ -123,7 +112,7 @@ impl storage_server::Storage for ExtensionsService {
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
         let (credentials, UsageRequest { prefix, depth }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
-        self.read(&credentials, move |store| store.read_at(0, |view| count_in_halves(store, view, &prefix, depth as usize)))
+        self.read(&credentials, move |store| store.read_at(0, |view| usage_by_prefix(view.disk()?, &prefix, depth as usize)))
             .await
             .map(Response::new)
     }

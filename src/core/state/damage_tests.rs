@@ -61,7 +61,7 @@ fn flipped_bit_in_a_row_is_an_error_that_names_the_row() {
     let bytes = std::fs::read(&good).unwrap();
     // The text occurs in records and in the index.
     let mut tables = std::collections::BTreeSet::new();
-    for (text, into) in [("a value 0123", 9), ("key 0123", 5), ("key 0200", 7), ("key 0200", 24), ("a value 0299", 0)] {
+    for (text, into) in [("a value 0123", 9), ("key 0000", 5), ("key 0200", 7), ("key 0200", 24), ("a value 0299", 0)] {
         for place in places(&bytes, text.as_bytes()) {
             for bit in [0, 6] {
                 let mut bad = bytes.clone();
@@ -80,7 +80,7 @@ fn flipped_bit_in_a_row_is_an_error_that_names_the_row() {
             }
         }
     }
-    assert_eq!(tables.into_iter().collect::<Vec<_>>(), ["index", "record"]);
+    assert_eq!(tables.into_iter().collect::<Vec<_>>(), ["node", "record"]);
 }
 
 /// Regression test: a file that ended before the last page that LMDB counts was refused. But pages
@@ -137,11 +137,11 @@ fn damaged_leaf_of_an_open_file_hides_no_rows() {
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
     let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
-    hide_last_node(&path, places(&bytes, b"key 0123\0\x01")[0] / page_bytes * page_bytes);
-    assert!(disk.scan(Table::Index, &[]).and_then(Iterator::collect::<Result<Vec<_>>>).unwrap_err().is_damage());
-    for key in (0..KEYS).map(|number| format!("key {number:04}")) {
-        match disk.seek(Table::Index, key.as_bytes()) {
-            Ok(row) => assert!(row.unwrap().0.starts_with(key.as_bytes()), "{key}"),
+    hide_last_node(&path, places(&bytes, b"a value 0123")[0] / page_bytes * page_bytes);
+    assert!(disk.scan(Table::Record, &[]).and_then(Iterator::collect::<Result<Vec<_>>>).unwrap_err().is_damage());
+    for key in (0..KEYS).map(|number| Revision::new(number as i64 + 2, 0).record_key(false)) {
+        match disk.scan(Table::Record, key.as_ref()).and_then(|mut rows| rows.next().transpose()) {
+            Ok(row) => assert_eq!(row.unwrap().0, key.as_ref()),
             Err(error) => assert!(error.is_damage()),
         }
     }
@@ -184,5 +184,5 @@ fn damaged_length_of_a_large_value_is_an_error() {
     change(&path, places(&std::fs::read(&path).unwrap(), b"large")[0] - 6, |high| high ^ 0x4000);
     let disk = lmdb.read().unwrap();
     assert!(disk.get(Table::Record, b"large").unwrap_err().is_damage());
-    assert!(disk.seek(Table::Record, b"a").unwrap_err().is_damage());
+    assert!(disk.scan(Table::Record, b"a").and_then(|mut rows| rows.next().transpose()).unwrap_err().is_damage());
 }

@@ -23,6 +23,17 @@ pub fn parent_path(key: &[u8], known: usize, depth: usize) -> &[u8] {
     &key[..slashes.take(depth).last().map_or(known, |slash| slash + 1)]
 }
 
+/// Returns the next possible key.
+pub fn successor(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+/// Returns the first key after all keys with this prefix, if there is one.
+pub fn prefix_end(prefix: &[u8]) -> Option<Bytes> {
+    let last = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
+    Some([&prefix[..last], &[prefix[last] + 1]].concat().into())
+}
+
 impl KeyRange {
     /// Converts the two fields of a request. An empty `range_end` means the single key, one zero
     /// byte means no upper bound.
@@ -45,12 +56,18 @@ impl KeyRange {
         }
     }
 
-    /// Returns the exclusive upper bound; `None` for a single key or a range without one.
-    pub fn end(&self) -> Option<&Bytes> {
+    /// Returns the exclusive upper bound, if there is one.
+    pub fn end(&self) -> Option<Bytes> {
         match self {
-            Self::Between(_, end) => Some(end),
-            Self::One(_) | Self::From(_) => None,
+            Self::One(key) => Some(successor(key)),
+            Self::Between(_, end) => Some(end.clone()),
+            Self::From(_) => None,
         }
+    }
+
+    /// Returns whether the range may share keys with `[start, end)`.
+    pub(crate) fn overlaps(&self, start: &[u8], end: Option<&[u8]>) -> bool {
+        self.ends_after(start) && end.is_none_or(|end| **self.start() < *end)
     }
 
     /// Returns whether `key` lies below the end of the range. The caller checks that it is not

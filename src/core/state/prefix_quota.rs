@@ -38,10 +38,10 @@ impl PrefixQuotaChange {
     pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
         (quota.keys, quota.bytes) = (0, 0);
         let mut scan = view.scan(&KeyRange::From(quota.prefix.clone()))?;
-        while let Some((key, found)) = scan.next_key(view.upper())?
+        while let Some((key, found)) = scan.next_key()?
             && key.starts_with(&quota.prefix)
         {
-            add(&mut quota, &key, None, Some(view.value_bytes(&found)?));
+            add(&mut quota, key, None, Some(found.version.value_bytes as usize));
         }
         Ok(Self { quota, counted_at: view.upper().main })
     }
@@ -214,8 +214,7 @@ fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
 
 /// Returns the size of a key's value at a main revision. `None` if the key does not exist.
 fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
-    let found = view.newest_at(key, Revision::new(main, u32::MAX))?.filter(|found| !found.version.tombstone);
-    found.map(|found| view.value_bytes(&found)).transpose()
+    Ok(view.get_at(key, main)?.map(|found| found.version.value_bytes as usize))
 }
 
 fn add_directory(quota: &mut Quota, path: &[u8], is_created: bool) {

@@ -56,7 +56,8 @@ use super::{
 /// Version of the directory layout that this program writes.
 /// Since 2, records may be compressed. Since 3, they may be in a second tree. Since 4, the state
 /// has a table for the v2 API and counts the size of its records. Since 5, all files are in `member`.
-const LAYOUT: u32 = 5;
+/// Since 6, the index is a tree with counts.
+const LAYOUT: u32 = 6;
 
 type Result<T> = std::result::Result<T, DataDirError>;
 

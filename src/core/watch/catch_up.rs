@@ -3,6 +3,9 @@
 //! A slice starts at the next revision of some watcher, and serves all watchers whose next revision
 //! lies in it. So a thousand clients that reconnect after a restart read history together.
 //!
+//! A watcher that is far behind gets a slice with only its keys, which the store finds through its
+//! index. If most changes turn out to be of its keys, it reads all history instead.
+//!
 //! A slice is sorted by key once, so that each watcher finds its changes without a search through
 //! all of them. Watchers with the same keys, format and next revision share the encoded events.
 
@@ -17,7 +20,7 @@ use super::{
     ranges::Keys,
     watcher::{EventFormat, State},
 };
-use quorate_state::mvcc::{Change, RevisionChanges};
+use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 /// A slice ends after about this many bytes of records. A larger revision is still read whole.
 const SLICE_BYTES: usize = 512 * 1024;
@@ -30,6 +33,12 @@ const SLICE_WATCHERS: usize = 4096;
 const SLICE_EVENTS: usize = 20_000;
 /// After this many encoded bytes, a slice encodes no further [`Share`].
 const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
+/// A search for the keys of one watcher costs as much as reading this many revisions.
+const REVISIONS_PER_SEARCH: i64 = 8;
+/// A watcher that gets more than one in this many changes reads all of them.
+const DENSE: i64 = 4;
+/// After a search has given up, the watcher reads this part of the remaining history before the next one.
+const PART_WITHOUT_SEARCH: i64 = 8;
 
 impl WatchHub {
     /// Whether [`Self::catch_up`] has work.
@@ -44,7 +53,7 @@ impl WatchHub {
     /// [`WatchFault`] if history is unreadable.
     pub(crate) fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
-        let Some(from) = self.read_order.next(&self.behind) else { return Ok(()) };
+        let Some((from, first)) = self.read_order.next(&self.behind) else { return Ok(()) };
         let compacted = self.history.compact_revision();
         if from < compacted {
             self.end_compacted(compacted);
@@ -52,28 +61,43 @@ impl WatchHub {
         }
         // This is not below the hub's revision, because the hub gets only readable revisions.
         let current = self.history.current_revision();
-        let mut revisions = match self.history.read(from, current, SLICE_BYTES) {
-            Ok(revisions) => revisions,
+        let (revisions, covered, group) = match self.read_slice(first, from, current) {
+            Ok(slice) => slice,
             Err(HistoryError::Compacted { compact_revision }) => {
                 self.end_compacted(compact_revision.max(from + 1));
                 return Ok(());
             }
             Err(HistoryError::Fault(what)) => return Err(WatchFault(what)),
         };
+        self.read_order.served(covered + 1);
+        self.serve(&Slice::new(&revisions, group), from, covered)
+    }
+
+    /// Reads history for a watcher whose next revision is `from`. Also returns the last revision that
+    /// the slice covers, and the watcher's group if the slice has only its keys.
+    fn read_slice(&mut self, index: usize, from: i64, current: i64) -> Result<(Revisions, i64, Option<GroupId>), HistoryError> {
+        let watcher = &mut self.watchers[index];
+        if from > watcher.reads_all_until && (current - from) / REVISIONS_PER_SEARCH >= self.behind.len() as i64 {
+            let keys = self.groups.get(watcher.group).keys.range();
+            if let Some((revisions, covered)) = self.history.search(&keys, from, current, SLICE_BYTES)? {
+                return Ok((revisions, covered, Some(watcher.group)));
+            }
+            watcher.reads_all_until = from + (current - from) / PART_WITHOUT_SEARCH;
+        }
+        let mut revisions = self.history.read(from, current, SLICE_BYTES)?;
         revisions.truncate(SLICE_REVISIONS);
         // An empty result means that nothing is left. Otherwise there may be more after the last
         // revision.
         let covered = revisions.last().map_or(current, |last| last.revision);
-        self.read_order.served(covered + 1);
-        self.serve(&Slice::new(&revisions), from, covered)
+        Ok((revisions, covered, None))
     }
 
-    /// Sends the events of the slice to each watcher whose next revision is in `[from, covered]`.
+    /// Sends the events of the slice to each of its watchers whose next revision is in `[from, covered]`.
     fn serve(&mut self, slice: &Slice<'_>, from: i64, covered: i64) -> Result<(), WatchFault> {
         let (mut events_made, mut bytes_made) = (0, 0);
         let mut share: Option<Share> = None;
         let mut full_stream = None;
-        for index in self.next_to_serve(from, covered) {
+        for index in self.next_to_serve(from, covered, slice.group) {
             let watcher = &self.watchers[index];
             let from = watcher.reads_from();
             let of = (watcher.group, watcher.format, from);
@@ -93,7 +117,7 @@ impl WatchHub {
                 bytes_made += made.events.as_ref().map_or(0, Events::encoded_len);
                 share = Some(made);
             }
-            let Share { events, count, .. } = share.as_ref().expect("made above");
+            let Share { events, count, changes, .. } = share.as_ref().expect("made above");
             self.behind.remove(&(from, index));
             let sent = match events {
                 // A client may resume at the header's revision, so it must not be above what this
@@ -103,6 +127,11 @@ impl WatchHub {
             };
             if sent.is_ok() {
                 self.events_total += *count as u64;
+                if *changes as i64 * DENSE
+                    > (covered - from).max(if slice.group.is_some() { 0 } else { slice.changes.len() as i64 })
+                {
+                    self.watchers[index].reads_all_until = self.watchers[index].reads_all_until.max(covered + 1);
+                }
                 self.enlist(index, covered + 1);
             } else {
                 full_stream = Some(self.watchers[index].stream);
@@ -113,9 +142,10 @@ impl WatchHub {
     }
 
     /// Returns the watchers to serve, furthest behind first. Those of one [`Share`] are adjacent.
-    fn next_to_serve(&self, from: i64, covered: i64) -> Vec<usize> {
+    fn next_to_serve(&self, from: i64, covered: i64, group: Option<GroupId>) -> Vec<usize> {
         let listed: Range<(i64, usize)> = (from, 0)..(covered + 1, 0);
         let mut next: Vec<usize> = self.behind.range(listed).take(SLICE_WATCHERS).map(|&(_, index)| index).collect();
+        next.retain(|&index| group.is_none_or(|group| self.watchers[index].group == group));
         next.sort_by_cached_key(|&index| {
             let watcher = &self.watchers[index];
             (watcher.reads_from(), watcher.group, watcher.format.index(), index)
@@ -126,15 +156,16 @@ impl WatchHub {
     fn share(&self, slice: &Slice<'_>, of: (GroupId, EventFormat, i64)) -> Result<Share, WatchFault> {
         let (group, format, from) = of;
         let mut encoded = BytesMut::new();
-        let mut count = 0;
+        let (mut count, mut changes) = (0, 0);
         for (revision, change) in slice.of_keys(&self.groups.get(group).keys) {
+            changes += 1;
             if revision >= from && format.wants(change.kind) {
                 append_event(&mut encoded, self.history.as_ref(), change, revision, format)?;
                 count += 1;
             }
         }
         let events = (count > 0).then(|| Events::One(encoded.freeze()));
-        Ok(Share { of, events, count })
+        Ok(Share { of, events, count, changes })
     }
 
     /// Ends every watcher that needs history below `compacted`. It stays registered but gets
@@ -159,9 +190,13 @@ struct Share {
     of: (GroupId, EventFormat, i64),
     events: Option<Events>,
     count: usize,
+    /// The changes of its keys, including those that are not sent.
+    changes: usize,
 }
 
 struct Slice<'a> {
+    /// The group whose keys it has. `None` if it has all keys.
+    group: Option<GroupId>,
     /// Every change with its revision, in order.
     changes: Vec<(i64, &'a Change)>,
     /// Indexes into `changes`, sorted by key.
@@ -169,12 +204,12 @@ struct Slice<'a> {
 }
 
 impl<'a> Slice<'a> {
-    fn new(revisions: &'a [Arc<RevisionChanges>]) -> Self {
+    fn new(revisions: &'a [Arc<RevisionChanges>], group: Option<GroupId>) -> Self {
         let changes: Vec<(i64, &Change)> =
             revisions.iter().flat_map(|one| one.changes.iter().map(|change| (one.revision, change))).collect();
         let mut by_key: Vec<usize> = (0..changes.len()).collect();
         by_key.sort_unstable_by_key(|&at| &changes[at].1.key);
-        Self { changes, by_key }
+        Self { group, changes, by_key }
     }
 
     /// Returns the changes of these keys, in order.

@@ -1,12 +1,9 @@
 //! The connection between the store and the hub: history to read, and whether revisions are wanted.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use quorate_state::mvcc::RevisionChanges;
+use quorate_state::{key_range::KeyRange, mvcc::Revisions};
 
 /// Why history could not be read.
 #[derive(Debug)]
@@ -26,7 +23,10 @@ pub trait History: Send + Sync + 'static {
     /// Returns whole revisions of `[from, to]` in order. Stops after about `bytes_max` of records,
     /// but returns at least one revision if there is one. An empty result means that the range has
     /// none.
-    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>, HistoryError>;
+    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError>;
+    /// Like [`Self::read`], but returns only the changes of `keys`, and the revision up to which they
+    /// are complete. `None` if there are too many to search them.
+    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError>;
     /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
     /// it is compacted.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;

@@ -213,6 +213,7 @@ impl WatchHub {
             may_fragment: spec.fragment,
             progress_notify: spec.progress_notify,
             quiet: true,
+            reads_all_until: 0,
             state: State::Behind { from },
             outlet: Arc::clone(&asking.outlet),
         });

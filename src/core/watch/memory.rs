@@ -11,7 +11,10 @@ use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue};
 
 use super::{Delivery, Full, History, HistoryError, Notice, Outlet};
-use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
+use quorate_state::{
+    key_range::KeyRange,
+    mvcc::{Change, ChangeKind, RevisionChanges, Revisions},
+};
 
 /// A history in memory.
 #[derive(Default)]
@@ -146,6 +149,17 @@ impl History for MemoryHistory {
             first || bytes <= bytes_max
         });
         Ok(taken.map(|(_, revision)| Arc::clone(revision)).collect())
+    }
+
+    /// Gives up for every third start revision.
+    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError> {
+        let all = self.read(from, to, bytes_max)?;
+        let all = &all[..all.len().min(1000)];
+        let of_keys = |one: &Arc<RevisionChanges>| {
+            let changes: Vec<_> = one.changes.iter().filter(|change| keys.contains(&change.key)).cloned().collect();
+            (!changes.is_empty()).then(|| Arc::new(RevisionChanges { revision: one.revision, changes }))
+        };
+        Ok((from % 3 != 0).then(|| (all.iter().filter_map(of_keys).collect(), all.last().map_or(to, |last| last.revision))))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {

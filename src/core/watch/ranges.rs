@@ -7,6 +7,7 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
+use quorate_state::key_range::KeyRange;
 use slab::Slab;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -42,6 +43,14 @@ impl Keys {
             [0] => Some(Self::Range { start, end: End::Open }),
             end if start.as_ref() < end => Some(Self::Range { start, end: End::Before(range_end.clone()) }),
             _ => None,
+        }
+    }
+
+    pub(crate) fn range(&self) -> KeyRange {
+        match self.clone() {
+            Self::One(only) => KeyRange::One(only),
+            Self::Range { start, end: End::Before(end) } => KeyRange::Between(start, end),
+            Self::Range { start, end: End::Open } => KeyRange::From(start),
         }
     }
 

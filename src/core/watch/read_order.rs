@@ -16,12 +16,12 @@ pub(super) struct ReadOrder {
 }
 
 impl ReadOrder {
-    /// Returns where the next slice starts, which is the next revision of some watcher.
-    pub(super) fn next(&self, behind: &BTreeSet<(i64, usize)>) -> Option<i64> {
+    /// Returns where the next slice starts, and the watcher whose next revision that is.
+    pub(super) fn next(&self, behind: &BTreeSet<(i64, usize)>) -> Option<(i64, usize)> {
         let after = |revision: i64| behind.range((revision.saturating_add(1), 0)..).next();
         let in_turn = || after(self.others.max(self.furthest)).or_else(|| after(self.furthest));
         let next = if self.is_for_others { in_turn() } else { None };
-        next.or_else(|| behind.first()).map(|&(from, _)| from)
+        next.or_else(|| behind.first()).copied()
     }
 
     /// Records a slice that ended before `to`.

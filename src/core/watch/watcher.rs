@@ -87,6 +87,8 @@ pub(super) struct Watcher {
     /// No events were sent since the last progress tick of its stream.
     pub quiet: bool,
     pub state: State,
+    /// Up to this revision it reads all history, because a search for its keys would cost more.
+    pub reads_all_until: i64,
     pub outlet: Arc<dyn Outlet>,
 }
 

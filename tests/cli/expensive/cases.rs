@@ -255,8 +255,9 @@ async fn compares_of_large(client: &mut LoadClient) {
 }
 
 async fn reads_of_all(client: &mut LoadClient) {
-    let count = RangeRequest { count_only: true, ..get("k", "l") };
-    let reads = vec![Request::RequestRange(count); client.ops];
+    // This filter has to examine each key, and keeps none.
+    let scan = RangeRequest { min_mod_revision: i64::MAX, ..get("k", "l") };
+    let reads = vec![Request::RequestRange(scan); client.ops];
     let request = nested(reads.into_iter().chain([Request::RequestPut(put("counted", ""))]));
     let refused = client.txn(request).await.unwrap_err();
     assert_eq!(refused.code(), Code::ResourceExhausted);

@@ -13,7 +13,7 @@ use quorate_state::{
     auth::AuthCommand,
 };
 use quorate_storage::{
-    backend::{Durable, Table, table::meta},
+    backend::{Durable, Table, index, table::meta},
     data_dir::DataDir,
     wal::EngineLog,
 };
@@ -109,6 +109,34 @@ async fn logins_and_expiries_in_etcd_mode_leave_the_way_back_open() {
         quorate(&["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]);
     }
     assert!(cluster.members[0].data_dir.join(WAL).exists());
+}
+
+#[tokio::test]
+async fn flat_index_of_an_earlier_build_is_converted() {
+    let mut cluster = on_etcds_files(&[]);
+    cluster.members[0].restart().await;
+    let read = async |cluster: &Cluster| {
+        let (all, old) = (["get", "", "--prefix", "--hex"], ["get", "", "--prefix", "--hex", "--rev", "97"]);
+        [
+            run(cluster, &all).await,
+            run(cluster, &old).await,
+            run(cluster, &["du", "-o", "json"]).await,
+            run(cluster, &["endpoint", "hashkv"]).await,
+        ]
+    };
+    let before = read(&cluster).await;
+    cluster.members[0].terminate().await;
+    let data = cluster.members[0].data_dir.clone();
+    let is_flat = || index::is_flat(&*DataDir::open(&data, None).unwrap().open_state().unwrap().read().unwrap()).unwrap();
+    let state = DataDir::open(&data, None).unwrap().open_state().unwrap();
+    state.commit(&mut |batch| index::flatten_leaves(&*state.read()?, batch)).unwrap();
+    drop(state);
+    quorate(&["recover", "plan", text(&data)]);
+    assert!(is_flat(), "a plan changes nothing");
+    cluster.members[0].restart().await;
+    assert_eq!(read(&cluster).await, before);
+    cluster.members[0].terminate().await;
+    assert!(!is_flat());
 }
 
 /// etcd 3.4 would stop at the entry, or set an empty password.

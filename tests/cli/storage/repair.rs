@@ -97,13 +97,14 @@ async fn damaged_key_in_the_index_is_an_error() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
-    assert!(flip_bit(&cluster.members[0].data_dir.join("member/snap"), b"key\0\x01"));
+    // In a leaf, three lengths come before the key.
+    assert!(flip_bit(&cluster.members[0].data_dir.join("member/snap"), b"\0\x03\x03key"));
     // The read that finds the damage also stops the member, which may close the connection first. So
     // only the log is sure to have the reason.
     clients.kv.range(RangeRequest { key: "key".into(), ..Default::default() }).await.unwrap_err();
     let member = &mut cluster.members[0];
     assert!(!wait_for("the member stops", async || member.exited()).await.success());
-    let is_report = |line: &str| line.contains("read failed") && line.contains("damaged row in table index");
+    let is_report = |line: &str| line.contains("read failed") && line.contains("damaged row in table node");
     assert!(member.log_text().lines().any(is_report));
 }
 

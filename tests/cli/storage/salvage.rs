@@ -25,7 +25,7 @@ use quorate_raft::{Committed, EntryKind, HardState, LogEntry, LogKind, LogStore,
 use quorate_state::{
     apply::{Applier, Command, Proposal, Reads, SharedState},
     auth::{AuthCommand, Author},
-    mvcc::{Flush, SweepSpan, hash_kv, plan_sweep},
+    mvcc::{Flush, SweepPlan, hash_kv},
 };
 use quorate_storage::{
     backend::{Backend, Compressor, Durable, Table},
@@ -100,9 +100,10 @@ impl Written {
             applier.end_batch();
             if index.is_multiple_of(100) {
                 let (closed, compact) = (applier.close_generation().unwrap(), state.store.compact_revision());
-                let span = SweepSpan { from: 0, to: compact, compact };
-                let plan = || plan_sweep(&*lmdb.read().unwrap(), &backend.state().long, span, usize::MAX).unwrap();
-                let flush = Flush::new(closed.state, closed.generation, (index == 2200).then(|| plan().next_slice(usize::MAX)));
+                let disk = lmdb.read().unwrap();
+                let sweep = || SweepPlan::new(&*disk, compact, usize::MAX).unwrap().next_slice(&*disk, usize::MAX).unwrap();
+                let flush = Flush::new(closed.state, closed.generation, (index == 2200).then(sweep));
+                drop(disk);
                 lmdb.commit(&mut |batch| flush.write(&mut compressor.wrap(batch))).unwrap();
                 flush.finish(&backend);
                 // A reader keeps the freed pages from being used again.
@@ -191,11 +192,8 @@ fn damaged_structure_loses_nothing() {
     let [free, tables] = written.roots();
     let pages = |wanted: fn(&[u8]) -> bool| written.pages().filter(move |(_, page)| wanted(page)).map(|(number, _)| number);
     let branches = || pages(|page| page[10..12] == [1, 0]).filter(|page| *page != free);
-    let index = || {
-        pages(|page| {
-            page[10..12] == [2, 0] && page[usize::from(u16::from_le_bytes([page[16], page[17]])) + 8..].starts_with(b"key-")
-        })
-    };
+    // A node of the index has its own page. It begins with its tree, its level and the length that its first key shares.
+    let index = || pages(|page| page[10..12] == [4, 0] && matches!(page[16..19], [1 | 2, 0, 0]));
     assert!(branches().count() > 2 && index().count() > 2);
     for (case, state) in [
         ("sound", written.without([])),

@@ -11,8 +11,9 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::{
-        Durable, Result, Table, Version,
-        table::{meta, split_index_key},
+        Durable, Result, Table,
+        index::{FlatVersions, convert, flat_row, flatten_leaves},
+        table::meta,
     },
     revision::Revision,
 };
@@ -82,10 +83,23 @@ pub(crate) fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> 
         Some(Bug::LostNewest) => false,
         _ => return Ok(()),
     };
-    delete_rows(&*store.backend().state().durable, Table::Index, |key, value| {
-        split_index_key(key).is_some_and(|(_, revision)| revision.main <= compact)
-            && Version::decode(value).is_some_and(|version| version.tombstone == tombstone)
-    })
+    let state = &*store.backend().state().durable;
+    let mut lost = Vec::new();
+    for version in FlatVersions::after(&*state.read()?, &[])? {
+        let (key, entry) = version?;
+        if entry.revision.main <= compact && entry.version.tombstone == tombstone {
+            lost.push(flat_row(&key, entry.revision, &entry.version));
+        }
+    }
+    if lost.is_empty() {
+        return Ok(());
+    }
+    let rows = state.read()?;
+    state.commit(&mut |batch| {
+        flatten_leaves(&*rows, batch)?;
+        lost.iter().try_for_each(|(table, key, _)| batch.delete(*table, key))
+    })?;
+    convert(state)
 }
 
 /// Lowers the current revision if it ended with a delete. The keys stay deleted.

@@ -30,7 +30,7 @@ use quorate_state::{
     auth::Author,
     etcd::export,
     key_range::KeyRange,
-    mvcc::{ChangeKind, Flush, RangeOptions, SweepSpan, decode_record, hash_kv, plan_sweep, run_range},
+    mvcc::{ChangeKind, Flush, RangeOptions, SweepPlan, decode_record, hash_kv, run_range},
     refusal::Refusal,
 };
 use quorate_storage::{
@@ -78,11 +78,11 @@ impl World {
     /// Writes everything to the disk, and deletes compacted history.
     fn flush(&mut self) {
         let (backend, compact) = (self.state.store.backend(), self.state.store.compact_revision());
-        for sweep in [None, Some(SweepSpan { from: -1, to: compact, compact }).filter(|_| compact >= 0)] {
+        for sweep in [None, Some(compact).filter(|_| compact >= 0)] {
             let ClosedGeneration { generation, state, .. } = self.applier.close_generation().unwrap();
-            let swept = sweep.map(|span| {
-                let mut plan = plan_sweep(state.durable.read().unwrap().as_ref(), &state.long, span, usize::MAX).unwrap();
-                plan.next_slice(usize::MAX)
+            let swept = sweep.map(|to| {
+                let disk = state.durable.read().unwrap();
+                SweepPlan::new(&*disk, to, usize::MAX).unwrap().next_slice(&*disk, usize::MAX).unwrap()
             });
             let flush = Flush::new(state, generation, swept);
             flush.commit().unwrap();

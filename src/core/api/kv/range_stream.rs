@@ -35,7 +35,8 @@ use crate::{
 use quorate_state::{
     apply::{RangeReply, range_options},
     auth::{AuthStore, Author},
-    mvcc::{KvList, RangeOptions, Scan, View, decode_record, run_range},
+    key_range::successor,
+    mvcc::{KvList, RangeOptions, View, decode_record, run_range},
 };
 use quorate_storage::backend::BackendError;
 
@@ -207,22 +208,20 @@ fn read_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -
     if !options.natural_order() && !options.count_only {
         return read_sorted_chunk(view, options, keys, is_last);
     }
-    let mut scan: Scan<'_> = view.scan(&options.range)?;
-    let mut kvs = KvList::default();
-    while let Some((key, found)) = scan.next_key(view.upper())? {
-        if kvs.len() < keys {
-            kvs.push(&options.show(view, &key, &found)?);
-            continue;
+    let (mut scan, mut kvs) = (view.scan(&options.range)?, KvList::default());
+    while let Some((key, found)) = scan.next_key()? {
+        if kvs.len() == keys {
+            return ended_at(view, options, kvs, Bytes::copy_from_slice(key), is_last);
         }
-        let mut rest = is_last.then_some(1);
-        while let Some(rest) = &mut rest
-            && scan.next_key(view.upper())?.is_some()
-        {
-            *rest += 1;
-        }
-        return Ok(Chunk { kvs, next: Some(key), rest });
+        options.show(view, key, found, &mut kvs)?;
     }
     Ok(Chunk { kvs, next: None, rest: None })
+}
+
+/// Returns a chunk that ends before `next`.
+fn ended_at(view: &View, options: &RangeOptions, kvs: KvList, next: Bytes, is_last: bool) -> Result<Chunk, BackendError> {
+    let rest = is_last.then(|| view.count(&options.range.starting_at(next.clone()), &mut { usize::MAX })).transpose()?;
+    Ok(Chunk { kvs, next: Some(next), rest })
 }
 
 /// Same as [`read_chunk`], but sorted.
@@ -232,10 +231,7 @@ fn read_sorted_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: 
     let last = found.kvs.iter().last().filter(|_| found.more);
     let Some(last) = last else { return Ok(Chunk { kvs: found.kvs, next: None, rest: None }) };
     let last = decode_record(Bytes::copy_from_slice(last), view.upper())?;
-    let next = Bytes::from([&last.key[..], &[0]].concat());
-    let behind = RangeOptions { range: options.range.starting_at(next.clone()), count_only: true, ..options.clone() };
-    let rest = if is_last { Some(run_range(view, &behind)?.count) } else { None };
-    Ok(Chunk { kvs: found.kvs, next: Some(next), rest })
+    ended_at(view, options, found.kvs, successor(&last.key), is_last)
 }
 
 #[cfg(test)]

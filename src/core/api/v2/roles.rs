@@ -21,6 +21,7 @@ use super::{
 };
 use quorate_state::{
     auth::{AuthCommand, AuthStore, GUEST, ROOT},
+    key_range::prefix_end,
     tree::path,
 };
 
@@ -161,7 +162,7 @@ fn parse(permissions: Option<Permissions>) -> Result<Grants, Error> {
 fn range_of(pattern: &str) -> Option<Range> {
     let pattern = if pattern == "*" { "/*" } else { pattern };
     let key = pattern.strip_suffix('*').unwrap_or(pattern);
-    let end = if key == pattern { Bytes::new() } else { prefix_end(key.as_bytes()) };
+    let end = if key == pattern { Bytes::new() } else { prefix_end(key.as_bytes()).unwrap_or_default() };
     (key.starts_with('/') && !key.contains('*')).then(|| (key.to_owned().into(), end))
 }
 
@@ -169,14 +170,9 @@ fn pattern_of((key, end): &Range) -> String {
     let text = String::from_utf8_lossy(key);
     if end.is_empty() {
         text.into_owned()
-    } else if *end == prefix_end(key) {
+    } else if *end == prefix_end(key).unwrap_or_default() {
         format!("{text}*")
     } else {
         format!("[{text}, {})", String::from_utf8_lossy(end))
     }
-}
-
-/// Returns the first key after those with this prefix. Text never ends with the byte 0xff.
-fn prefix_end(prefix: &[u8]) -> Bytes {
-    prefix.split_last().map(|(last, rest)| path::concat(rest, &[last.saturating_add(1)])).unwrap_or_default()
 }

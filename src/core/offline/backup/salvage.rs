@@ -1,7 +1,7 @@
 //! Writes a backup of all that can be read in a damaged data directory, which is not changed.
 //!
 //! 1. Copy the rows with a valid checksum to a temporary state.
-//! 2. Mend the index from the records.
+//! 2. Build the index again, from its leaves and from the records.
 //! 3. Apply the rest of the Raft log. This needs a complete index and complete small tables:
 //!    otherwise a command might have another result than it had. One that needs a lost record fails.
 //! 4. Mend the records of deletes from the index, and name the keys whose values are lost.
@@ -30,14 +30,18 @@ use quorate_state::{
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
-    backend::{self, Backend, BackendError, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, table, unpack_record},
+    backend::{
+        self, Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
+        index::{self, FlatVersions},
+        table, unpack_record,
+    },
     bbolt::{digest::DigestWriter, measure, write},
     data_dir::{notes, unchanged::DamagedDir},
     revision::Revision,
 };
 
 /// The tables with the history of keys. They are mended from each other.
-const HISTORY: [Table; 4] = [Table::Record, Table::Index, Table::Long, Table::Dictionary];
+const HISTORY: [Table; 5] = [Table::Record, Table::Node, Table::Index, Table::Long, Table::Dictionary];
 
 /// The result of [`salvage`].
 #[derive(Debug)]
@@ -58,8 +62,11 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
     let scratch = tempfile::Builder::new().prefix("quorate-salvage-").tempdir_in(folder).map_err(io_at(folder))?;
     let state = Arc::new(Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?);
     let mut rows = backend::salvage_rows(&dir.state, state.as_ref())?;
+    state.commit(&mut |batch| index::flatten_leaves(state.read()?.as_ref(), batch))?;
     state.commit(&mut |batch| mend_index(state.read()?.as_ref(), batch, &mut rows))?;
     let mut losses = table_losses(&rows);
+    state.commit(&mut |batch| check_long_keys(state.read()?.as_ref(), batch, &mut losses))?;
+    index::convert(state.as_ref())?;
     let replayed = replay(from, &state, losses.is_empty());
     state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
     let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
@@ -107,20 +114,12 @@ fn mend_index(disk: &dyn DurableRead, batch: &mut dyn Batch, rows: &mut RowLosse
             batch.delete(Table::Record, at)?;
             continue;
         };
-        let (mut key, mut value) = (Vec::new(), Vec::new());
-        let index = if table::is_long(&kv.key) {
-            key.extend(table::revision_key(revision));
-            Table::Long
-        } else {
-            table::index_key(&kv.key, revision, &mut key);
-            Table::Index
-        };
+        let value_bytes = kv.value.len() as u32;
+        let version = Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone, value_bytes };
+        let (index, key, value) = index::flat_row(&kv.key, revision, &version);
         if disk.get(index, &key)?.is_some() {
             rows.doubtful.remove(at);
-        } else if rows.incomplete.contains_key(&index) {
-            let value_bytes = Some(kv.value.len() as u32);
-            Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone, value_bytes }
-                .encode(&mut value);
+        } else if lacks_index(rows) {
             batch.put(index, &key, &value)?;
         } else if rows.doubtful.remove(at) {
             batch.delete(Table::Record, at)?;
@@ -152,11 +151,16 @@ fn make_restorable(disk: &dyn DurableRead, batch: &mut dyn Batch, losses: &mut V
     Ok(())
 }
 
+/// Whether versions may be missing from the index, in either of its forms.
+fn lacks_index(rows: &RowLosses) -> bool {
+    [Table::Node, Table::Index, Table::Long].iter().any(|table| rows.incomplete.contains_key(table))
+}
+
 /// Describes the losses that cannot be named key by key.
 fn table_losses(rows: &RowLosses) -> Vec<String> {
     let mut losses = Vec::new();
     let lacks = |table| rows.incomplete.contains_key(&table);
-    if lacks(Table::Record) && (lacks(Table::Index) || lacks(Table::Long)) {
+    if lacks(Table::Record) && lacks_index(rows) {
         losses.push("keys: records and index are both damaged, so any key may be missing, out of date, or deleted".into());
     }
     for (table, (found, recorded)) in rows.incomplete.iter().filter(|(table, _)| !HISTORY.contains(table)) {
@@ -192,13 +196,10 @@ fn check_keys(disk: &dyn DurableRead, batch: &mut dyn Batch, rows: &RowLosses, l
     let lacks_lease = |id| {
         disk.get(Table::Lease, &table::lease_key(id)).map(|lease| lease.is_none() && rows.incomplete.contains_key(&Table::Lease))
     };
-    let (mut previous, mut older_lost) = (None::<(&[u8], Revision)>, 0);
-    for row in disk.scan(Table::Index, &[])? {
-        let (at, value) = row?;
-        let ((prefix, revision), version) = table::split_index_key(at).zip(Version::decode(value)).ok_or_else(|| damaged(at))?;
-        let newer = previous.replace((prefix, revision)).filter(|(before, _)| *before == prefix).map(|(_, newer)| newer);
-        let mut key = Vec::new();
-        table::unescape(prefix, &mut key);
+    let (mut previous, mut older_lost) = (None::<(Vec<u8>, Revision)>, 0);
+    for found in FlatVersions::after(disk, &[])? {
+        let (key, index::Entry { revision, version, .. }) = found?;
+        let newer = previous.replace((key.clone(), revision)).filter(|(before, _)| *before == key).map(|(_, newer)| newer);
         let mut report = |text: String| losses.push(format!("key \"{}\": {text}", key.escape_ascii()));
         match (has(revision, version)?, newer) {
             (false, _) if version.tombstone => {
@@ -222,16 +223,18 @@ fn check_keys(disk: &dyn DurableRead, batch: &mut dyn Batch, rows: &RowLosses, l
     if older_lost > 0 {
         losses.push(format!("history: {older_lost} older values are lost"));
     }
-    for row in disk.scan(Table::Long, &[])? {
-        let (at, value) = row?;
-        let (revision, version) = table::from_revision_key(at).zip(Version::decode(value)).ok_or_else(|| damaged(at))?;
-        if !has(revision, version)? || rows.doubtful.contains(revision.record_key(false).as_ref()) {
-            losses.push(format!("keys: the change of a very long key at revision {} is lost or out of date", revision.main));
-        }
-    }
     Ok(())
 }
 
-fn damaged(key: &[u8]) -> BackendError {
-    BackendError::Damaged { table: Table::Index.name(), key: key.to_vec() }
+/// Reports and drops the versions of long keys whose records are lost. Their rows do not have the key.
+fn check_long_keys(disk: &dyn DurableRead, batch: &mut dyn Batch, losses: &mut Vec<String>) -> backend::Result<()> {
+    for row in disk.scan(Table::Long, &[])? {
+        let (at, revision) = row.map(|(at, _)| (at, table::from_revision_key(at).unwrap_or_default()))?;
+        let has = |tombstone| disk.get(Table::Record, revision.record_key(tombstone).as_ref()).map(|record| record.is_some());
+        if !has(false)? && !has(true)? {
+            losses.push(format!("keys: the change of a very long key at revision {} is lost", revision.main));
+            batch.delete(Table::Long, at)?;
+        }
+    }
+    Ok(())
 }

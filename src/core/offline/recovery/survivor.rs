@@ -17,7 +17,7 @@ use super::{disk_space, error::RecoveryError, replay::Replay};
 use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
-    backend::{Backend, Durable, Lmdb},
+    backend::{Backend, Durable, Lmdb, index},
     data_dir::{DataDirError, StoredIdentity, notes, paths::stored_log_dir, unchanged::ReadOnlyDir},
     wal::EngineLog,
 };
@@ -62,11 +62,18 @@ impl Survivor {
         if let Some(reason) = notes::damage(&place.data_dir)? {
             return Err(DataDirError::MarkedDamaged { path: place.data_dir.display().to_string(), reason }.into());
         }
-        let state = dir.open_state()?;
+        let mut state = dir.open_state()?;
         let applied = read_applied(state.read()?.as_ref())?;
         let scratch = tempfile::Builder::new().prefix("quorate-recover-").tempdir();
         let scratch = scratch.map_err(RecoveryError::Scratch)?;
         let (log, log_state) = open_log(place, scratch.path(), &applied)?;
+        // The index of an earlier build must be converted, but this directory must not change.
+        if index::is_flat(&*state.read()?)? {
+            let copy = scratch.path().join("state");
+            state.copy_compacted(&copy)?;
+            state = Arc::new(Lmdb::open_unsynced(&copy)?);
+            index::convert(&*state)?;
+        }
         let hard_state = log.state()?.hard_state;
         Ok(Self { state, log, log_state, hard_state, applied, dir, _scratch: scratch })
     }

@@ -145,7 +145,7 @@ fn opened(wanted: &Rebuild, rebuilt: &Rebuilt) -> (Vec<String>, i64, i64, usize,
     let (view, _) = state.store.view_at(0).unwrap();
     let mut scan = view.scan(&KeyRange::From(Bytes::from_static(b"\0"))).unwrap();
     let mut keys = Vec::new();
-    while let Some((key, _)) = scan.next_key(view.upper()).unwrap() {
+    while let Some((key, _)) = scan.next_key().unwrap() {
         keys.push(String::from_utf8(key.to_vec()).unwrap());
     }
     let members = state.members.read().iter().map(|member| member.id).collect();

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 
 use crate::server::disk::{flusher::FlushSignal, sweep_progress::SweepProgress};
 use quorate_state::mvcc::{View, hash_changes_in, hash_view};
-use quorate_storage::backend::{Backend, BackendError, Pin};
+use quorate_storage::backend::{Backend, BackendError};
 
 /// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 const HASHES_MAX: usize = 10;
@@ -40,8 +40,6 @@ struct Hash {
 
 struct Job {
     view: View,
-    /// Keeps long keys from being deleted by other sweeps while this job waits.
-    _pin: Pin,
     compact_revision: i64,
     is_full: bool,
     value: watch::Sender<Option<u32>>,
@@ -121,16 +119,14 @@ impl CompactHashes {
     /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
     pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64) {
         let sweep_on_drop = SweepOnDrop { sweep: Arc::clone(&self.sweep), flush: self.flush.clone(), revision };
-        let state = backend.state();
-        let pin = state.long.pin();
-        let view = View::new(state, revision);
+        let view = View::new(backend.state(), revision);
         if let Err(error) = view.disk() {
             tracing::warn!(%error, revision, "no hash of a compacted revision");
             return;
         }
         let is_full = is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
         let (value, computed) = watch::channel(None);
-        match self.jobs.try_send(Job { view, _pin: pin, compact_revision: previous, is_full, value, _sweep: sweep_on_drop }) {
+        match self.jobs.try_send(Job { view, compact_revision: previous, is_full, value, _sweep: sweep_on_drop }) {
             Ok(()) => {}
             Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
         }

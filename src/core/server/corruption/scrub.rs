@@ -1,4 +1,5 @@
 //! The scrub thread: reads all rows and log entries again and again, which verifies their checksums.
+//! It also counts the entries of the index again.
 //!
 //! So damage is found before a client needs the data, and while other members have a good copy.
 
@@ -18,10 +19,15 @@ use super::comparison::{exclusion, has_quorum_without};
 use crate::{background::spawn_background, server::handle::ServerHandle};
 use quorate_raft::{LogFault, LogStore};
 use quorate_state::alarm::AlarmKind;
-use quorate_storage::backend::{BackendError, DAMAGE_REMEDY, Table};
+use quorate_storage::backend::{
+    BackendError, DAMAGE_REMEDY, Table,
+    index::{self, Tree},
+};
 
 /// Bytes that are read at a time.
 const STEP_BYTES: usize = 1 << 20;
+/// Nodes of the index that are checked at a time.
+const STEP_NODES: usize = 64;
 /// After each step the thread pauses this many times as long. So it takes 3 % of a core or a disk.
 const PAUSE_FACTOR: u32 = 32;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -54,7 +60,7 @@ impl Scrubber {
             }
             tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it, but may not start again; save a snapshot");
         }
-        match Table::ALL.into_iter().try_for_each(|table| self.check_table(table)).and_then(|()| self.check_pages()) {
+        match self.check_state() {
             Ok(()) => self.server.metrics.scrub_passes.inc(),
             Err(error) if error.is_damage() => return Err(error.to_string()),
             Err(error) => tracing::warn!(%error, "the checksums of the state were not verified"),
@@ -70,6 +76,24 @@ impl Scrubber {
             self.runtime.block_on(self.server.set_alarm(AlarmKind::Damaged, AlarmAction::Activate, own));
         }
         exclusion(&self.server).is_some()
+    }
+
+    fn check_state(&self) -> Result<(), BackendError> {
+        Table::ALL.into_iter().try_for_each(|table| self.check_table(table))?;
+        [Tree::Current, Tree::History].into_iter().try_for_each(|tree| self.check_summaries(tree))?;
+        self.check_pages()
+    }
+
+    /// Checks the counts and bounds in a tree of the index.
+    fn check_summaries(&self, tree: Tree) -> Result<(), BackendError> {
+        let read = || self.server.state.store.backend().state().durable.read();
+        // A node has at least one entry. The limit ends the pass if keys are added faster than they are checked.
+        let (mut next, steps_max) = (Vec::new(), 2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8);
+        for _ in 0..steps_max {
+            let Some(following) = self.paced(|| index::check_from(&*read()?, tree, &next, STEP_NODES))? else { break };
+            next = following;
+        }
+        Ok(())
     }
 
     /// Checks the structure of the file's pages. A damaged page can hide rows from a scan.

@@ -42,10 +42,13 @@ use crate::{
 use quorate_raft::AppliedState;
 use quorate_state::{
     apply::{Applier, ClosedGeneration, read_applied},
-    mvcc::{Flush, StoredRevisions, SweepEnd, SweepSlice, SweptRow},
+    mvcc::{Flush, StoredRevisions, SweepSlice},
 };
 use quorate_storage::{
-    backend::{Backend, Batch, Compressor, Durable, Result, Sizes},
+    backend::{
+        Backend, Batch, Compressor, Durable, Result, Sizes,
+        index::{Summary, Tree},
+    },
     disk_space::DiskSpace,
 };
 
@@ -60,7 +63,7 @@ const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
 const FLUSH_INTERVAL_GROWING: Duration = Duration::from_secs(10);
 /// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
-/// Records in one sweep plan. More records save writes but take about 100 bytes of memory each.
+/// Records in one sweep plan. More records save writes but take up to 64 bytes of memory each.
 const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
@@ -69,10 +72,13 @@ const PACK_STEP_PART: u64 = 64;
 /// Free disk space below which nothing is packed.
 const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file
-/// small. They grow with the writes, so that the sweep keeps up.
+/// small. They grow with the writes, so that the sweep keeps up, but only to a part of the file.
 const SWEEP_ROWS_MIN: usize = 500;
 const SWEEP_ROWS_MAX: usize = 5_000;
 const SWEEP_ROWS_PER_CHANGE: usize = 8;
+const SWEEP_PART: usize = 32;
+/// Disk space for the delete of a key, besides the copies of that key.
+const DELETE_BYTES: u64 = 130;
 /// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten times
 /// as often, so its commits are seldom larger, and its alert for slow disks assumes that.
 const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
@@ -279,18 +285,24 @@ impl Flusher {
             let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
             let has_work = more || is_defragmenting || self.pack()?;
             self.measure_disk()?;
-            let wait = match has_work {
-                true => Duration::ZERO,
-                false if self.is_growing() => FLUSH_INTERVAL_GROWING,
-                false => FLUSH_INTERVAL,
-            };
-            // A timeout is the normal case: the interval has passed.
-            let first = self.woken.recv_timeout(wait).ok();
+            let first = if has_work { None } else { self.wait_for_next_flush() };
             // One flush serves all queued requests for a flush.
             for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
                 if let Wake::Defragment(done) = wake {
                     self.begin_defragmenting(done);
                 }
+            }
+        }
+    }
+
+    /// Waits for a request, or until the next flush is due.
+    fn wait_for_next_flush(&self) -> Option<Wake> {
+        let latest = self.clock.now() + FLUSH_INTERVAL_GROWING;
+        loop {
+            // A timeout is the normal case: the interval has passed.
+            let request = self.woken.recv_timeout(FLUSH_INTERVAL).ok();
+            if request.is_some() || !self.is_growing() || self.clock.now() >= latest {
+                return request;
             }
         }
     }
@@ -339,9 +351,10 @@ impl Flusher {
         let durable = &self.backend.state().durable;
         let sizes = durable.sizes()?;
         self.signal.set_disk_sizes(sizes);
-        // Twice the size of the index stays reserved, so that keys can still be deleted on a full
-        // disk. A delete adds a record and an index row, and copies pages of the index.
-        let for_deletes = 2 * durable.index_bytes()?;
+        // Space stays reserved, so that all keys can still be deleted on a full disk. A delete writes
+        // its key to a record, to the history and to a copy of its leaf.
+        let keys = Summary::of_tree(&*durable.read()?, Tree::Current)?;
+        let for_deletes = 3 * keys.key_bytes + DELETE_BYTES * keys.entries;
         let reusable = if durable.grown_under_reader() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
         // Under a limit of the address space, the file is full before the disk is.
         let map = DiskSpace { free: durable.bytes_max().saturating_sub(sizes.allocated), total: durable.bytes_max() };
@@ -365,9 +378,10 @@ impl Flusher {
         let Some((closed, slice)) = self.close(on_disk) else { return Ok(None) };
         let ClosedGeneration { generation, state, applied, revision: main_revision } = closed;
         let (versions, started) = (generation.len(), self.clock.now());
-        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
+        let part_of_file = self.signal.disk_sizes().in_use as usize / BYTES_PER_ROW / SWEEP_PART;
+        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).min(part_of_file).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)).transpose()?;
-        let bytes = generation.bytes() + BYTES_PER_ROW * (versions + rows.as_ref().map_or(0, |swept| swept.rows.len()));
+        let bytes = generation.bytes() + BYTES_PER_ROW * (versions + rows.as_ref().map_or(0, |swept| swept.records.len()));
         let flush = Flush::new(state, generation, rows);
         Ok(Some(Flushing { flush, applied, main_revision, slice, versions, bytes, started }))
     }
@@ -436,20 +450,17 @@ impl Flusher {
         self.signal.shared.flushed.advance(applied.index, applied.term);
         (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
         self.node.progress(Progress::Flushed(applied));
-        if let (Some(slice), Some(SweepSlice { rows, end })) = (slice, swept) {
+        if let (Some(slice), Some(SweepSlice { records, end, .. })) = (slice, swept) {
             self.sweep.advance(slice, end);
-            let records = rows.iter().filter(|row| !matches!(row, SweptRow::Index(_))).count();
-            self.metrics.compaction_keys.inc_by(records as u64);
+            self.metrics.compaction_keys.inc_by(records.len() as u64);
             let millis_since = |start: Instant| (self.clock.now() - start).as_secs_f64() * 1000.0;
             self.metrics.compaction_pause.observe(millis_since(started));
             let sweep_started = *on_disk.sweep_started.get_or_insert(started);
-            if let Some(SweepEnd { next, done: true }) = end
-                && next == slice.span.compact
-            {
+            if end == Some(slice.compact) {
                 on_disk.sweep_started = None;
                 self.metrics.compaction_total.observe(millis_since(sweep_started));
                 self.metrics.compaction_last.set((self.clock.unix_millis() / 1000).cast_signed());
-                tracing::info!(compact_revision = next, "finished scheduled compaction");
+                tracing::info!(compact_revision = slice.compact, "finished scheduled compaction");
             }
         }
         Ok(self.slice(on_disk).is_some())

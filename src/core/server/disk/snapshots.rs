@@ -6,6 +6,8 @@
 //!
 //! Receiving ([`ReceivedSnapshots`]): rows are written to a new file. When it is complete, raft
 //! decides whether the file replaces the backend or is deleted.
+//!
+//! The index travels as flat rows, which every build can read. The receiver builds its trees from them.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +26,11 @@ use crate::{
 };
 use quorate_state::apply::read_applied;
 use quorate_storage::{
-    backend::{Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Table, table::meta},
+    backend::{
+        Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table,
+        index::{self, FlatImport, FlatVersions, flat_row},
+        table::meta,
+    },
     data_dir::DataDir,
     disk_space::DiskSpace,
 };
@@ -104,25 +110,30 @@ struct DiskReader {
     after: Vec<u8>,
     /// Rows of its table up to the end of each block. A transfer may resume after any of them.
     rows_until: BTreeMap<(Table, Vec<u8>), u64>,
+    /// The flat rows of long keys, which are collected on the way through the index.
+    long: BTreeMap<Vec<u8>, Vec<u8>>,
 }
+
+/// The tables of a snapshot, in order.
+const SENT_TABLES: &[Table] = Table::ALL.split_last().expect("the nodes of the index come last").1;
 
 impl DiskReader {
     fn new(disk: Box<dyn DurableRead>) -> Self {
-        Self { disk, tables: &Table::ALL, after: Vec::new(), rows_until: Table::ALL.map(|table| ((table, Vec::new()), 0)).into() }
+        let stored = SENT_TABLES.iter().filter(|table| ![Table::Index, Table::Long].contains(table));
+        let rows_until = stored.map(|table| ((*table, Vec::new()), 0)).collect();
+        Self { disk, tables: SENT_TABLES, after: Vec::new(), rows_until, long: BTreeMap::new() }
     }
 
     fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
         while let Some((&table, others)) = self.tables.split_first() {
-            for row in self.disk.scan(table, &self.after)? {
-                let (key, value) = row?;
-                // No table has an empty key, so this skips nothing at the start of a table.
-                if *key == *self.after {
-                    continue;
-                }
-                block.push(key, value);
-                if block.is_full() {
-                    break;
-                }
+            match table {
+                Table::Index => self.fill_index(block)?,
+                Table::Long => fill_from(
+                    self.long.range(self.after.clone()..).map(|(key, value)| Ok((&key[..], &value[..]))),
+                    &self.after,
+                    block,
+                )?,
+                _ => fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?,
             }
             let rows = self.rows_until.get(&(table, self.after.clone())).map(|before| before + block.rows());
             if let Some(last) = block.last_key() {
@@ -136,6 +147,38 @@ impl DiskReader {
         }
         Ok(None)
     }
+
+    fn fill_index(&mut self, block: &mut Block) -> Result<(), BackendError> {
+        let compact = meta::revision(&*self.disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
+        let mut versions = FlatVersions::after(&*self.disk, &self.after)?;
+        while !block.is_full()
+            && let Some((key, entry)) = versions.next().transpose()?
+        {
+            match flat_row(&key, entry.revision, &entry.version) {
+                _ if entry.is_swept(&*self.disk, compact)? => {}
+                (Table::Long, key, value) => drop(self.long.insert(key, value)),
+                (_, key, value) => block.push(&key, &value),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Adds rows to a block until it is full, except the row with the key `after`.
+fn fill_from<'a>(
+    mut rows: impl Iterator<Item = Result<Row<'a>, BackendError>>,
+    after: &[u8],
+    block: &mut Block,
+) -> Result<(), BackendError> {
+    while !block.is_full()
+        && let Some((key, value)) = rows.next().transpose()?
+    {
+        // No table has an empty key, so this skips nothing at the start of a table.
+        if key != after {
+            block.push(key, value);
+        }
+    }
+    Ok(())
 }
 
 impl SnapshotReader for DiskReader {
@@ -146,11 +189,11 @@ impl SnapshotReader for DiskReader {
 
     fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String> {
         let Some(RowPosition { table, key }) = behind else {
-            (self.tables, self.after) = (&Table::ALL, Vec::new());
+            (self.tables, self.after) = (SENT_TABLES, Vec::new());
             return Ok(());
         };
-        let at = Table::ALL.iter().position(|known| known.name() == table).ok_or_else(|| format!("no table {table}"))?;
-        (self.tables, self.after) = (&Table::ALL[at..], key.clone());
+        let at = SENT_TABLES.iter().position(|known| known.name() == table).ok_or_else(|| format!("no table {table}"))?;
+        (self.tables, self.after) = (&SENT_TABLES[at..], key.clone());
         Ok(())
     }
 }
@@ -274,6 +317,7 @@ impl ReceivedSnapshots {
                 node,
                 pending: Vec::new(),
                 pending_bytes: 0,
+                index: FlatImport::default(),
             })),
             Err(error) => {
                 tracing::warn!(%error, "cannot store a snapshot from another member");
@@ -321,6 +365,7 @@ struct IncomingSnapshot {
     node: NodeHandle,
     pending: Vec<(Table, PackedRows)>,
     pending_bytes: usize,
+    index: FlatImport,
 }
 
 impl IncomingSnapshot {
@@ -330,8 +375,11 @@ impl IncomingSnapshot {
         let disk = self.disk.as_ref().expect("open until finished");
         let written = disk.commit(&mut |batch: &mut dyn Batch| {
             for (table, rows) in &pending {
-                // Rows of a table arrive in key order, so each can be appended.
-                rows.iter().try_for_each(|(key, value)| batch.append(*table, key, value))?;
+                match table {
+                    Table::Index => self.index.add_rows(batch, rows.iter())?,
+                    // Rows of a table arrive in key order, so each can be appended.
+                    _ => rows.iter().try_for_each(|(key, value)| batch.append(*table, key, value))?,
+                }
             }
             Ok(())
         });
@@ -341,7 +389,8 @@ impl IncomingSnapshot {
 
 impl SnapshotSink for IncomingSnapshot {
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
-        let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
+        let table =
+            Table::from_name(table).filter(|table| SENT_TABLES.contains(table)).ok_or_else(|| format!("no table {table}"))?;
         self.pending_bytes += rows.bytes();
         self.pending.push((table, rows));
         if self.pending_bytes >= BYTES_PER_COMMIT { self.write() } else { Ok(()) }
@@ -350,6 +399,7 @@ impl SnapshotSink for IncomingSnapshot {
     fn finish(mut self: Box<Self>) -> Result<u64, String> {
         self.write()?;
         let disk = self.disk.take().expect("open until finished");
+        index::convert(&*disk).map_err(|error| error.to_string())?;
         let disk = self.snapshots.files.seal(&self.path, disk).map_err(|error| error.to_string())?;
         let applied =
             read_applied(disk.read().map_err(|error| error.to_string())?.as_ref()).map_err(|error| error.to_string())?;
@@ -381,6 +431,7 @@ impl Drop for IncomingSnapshot {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_storage::{backend::Version, revision::Revision};
     use quorate_testing::MemoryStore;
 
     fn header(index: u64) -> wire::Message {
@@ -424,13 +475,13 @@ mod tests {
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let key = |number: u16| [&number.to_be_bytes()[..], &[b'k'; 509]].concat();
         let value = vec![7; 400_000];
-        lmdb.commit(&mut |batch| (0..10).try_for_each(|number| batch.append(Table::Index, &key(number), &value))).unwrap();
+        lmdb.commit(&mut |batch| (0..10).try_for_each(|number| batch.append(Table::Quota, &key(number), &value))).unwrap();
         let mut reader = reader(lmdb);
         let (mut keys, mut blocks) = (Vec::new(), 0);
         loop {
             let mut block = Block::new(1 << 20);
             let Some(table) = reader.read(&mut block).unwrap() else { break };
-            assert_eq!(table, "index");
+            assert_eq!(table, "quota");
             let rows = PackedRows::check(&block.seal(table)).unwrap();
             keys.extend(rows.iter().map(|(key, _)| key.to_vec()));
             blocks += 1;
@@ -449,7 +500,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let write = |rows: u32, value: u8| {
-            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Index, &key.to_be_bytes(), &[value; 1000]);
+            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Lease, &key.to_be_bytes(), &[value; 1000]);
             lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch))).unwrap();
         };
         write(500, 0);
@@ -476,7 +527,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let write = |rows: u32| {
-            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Index, &key.to_be_bytes(), &[7; 1000]);
+            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Lease, &key.to_be_bytes(), &[7; 1000]);
             lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch))).unwrap();
         };
         (0..5).for_each(|_| write(1000));
@@ -509,6 +560,10 @@ mod tests {
     fn reading_resumes_after_any_row() {
         let store = Arc::new(MemoryStore::default());
         let filled = store.commit(&mut |batch| {
+            let keys = [&b"a"[..], b"a", b"a\0", b"b", b"b", b"b", &[b'l'; 600], &[b'l'; 600], b"z"];
+            let version = |main| if main % 5 == 0 { Version::TOMBSTONE } else { Version::default() };
+            let versions: Vec<_> = (1..).zip(keys).map(|(main, key)| (key, Revision::new(main, 0), version(main))).collect();
+            index::add_versions(batch, &versions)?;
             for table in [Table::Record, Table::Lease, Table::Meta] {
                 (0..3u8).try_for_each(|key| batch.append(table, &[b'k', key], b"value"))?;
             }
@@ -517,7 +572,8 @@ mod tests {
         filled.unwrap();
         let mut reader = reader(store);
         let all = rest(&mut reader);
-        assert_eq!(all.len(), 9);
+        assert_eq!(all.len(), 18);
+        assert_eq!(["index", "long"].map(|name| all.iter().filter(|(table, _)| table == name).count()), [7, 2]);
         for (at, (table, key)) in all.iter().enumerate() {
             reader.continue_after(Some(&RowPosition { table: table.clone(), key: key.clone() })).unwrap();
             assert_eq!(rest(&mut reader), all[at + 1..]);

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use quorate_state::mvcc::{SweepEnd, SweepPlan, SweepSlice, SweepSpan, plan_sweep};
+use quorate_state::mvcc::{SweepPlan, SweepSlice};
 use quorate_storage::backend::{Result, State};
 
 /// Shared by the apply thread, which compacts, the flusher, which sweeps, and requests that wait
@@ -20,8 +20,6 @@ pub struct SweepProgress {
 struct Sweep {
     /// History below this main revision may be deleted.
     wanted: i64,
-    /// First main revision of the next plan.
-    next: i64,
     /// All compactions up to this revision are complete on the disk.
     swept: i64,
     /// Number of times that a received snapshot has replaced the state.
@@ -33,15 +31,17 @@ struct Sweep {
 /// A slice to sweep. It is valid only for the state that existed when it was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Slice {
-    pub span: SweepSpan,
+    /// The main revision up to which it may sweep now, and the compact revision, which may be higher.
+    pub to: i64,
+    pub compact: i64,
     replaced: u64,
 }
 
 impl Sweep {
-    fn new(wanted: i64, next: i64) -> Self {
-        // The plan that stored this revision may have ended just before its records.
-        let swept = if wanted < 0 { wanted } else { next - 1 };
-        Self { wanted, next, swept, replaced: 0, pinned: BTreeMap::new() }
+    fn new(wanted: i64, stored: i64) -> Self {
+        // Earlier builds may have stored this revision just before they swept it.
+        let swept = if wanted < 0 { wanted } else { stored - 1 };
+        Self { wanted, swept, replaced: 0, pinned: BTreeMap::new() }
     }
 
     /// The oldest pinned main revision, or the greatest number if there is none.
@@ -117,22 +117,22 @@ impl SweepProgress {
         let sweep = self.sweep.lock();
         // The newest version of each key at the oldest pinned revision is needed.
         let to = sweep.wanted.min(main_on_disk).min(sweep.oldest_pinned());
-        let span = SweepSpan { from: sweep.next, to, compact: sweep.wanted };
-        (sweep.swept < to).then_some(Slice { span, replaced: sweep.replaced })
+        (sweep.swept < to).then_some(Slice { to, compact: sweep.wanted, replaced: sweep.replaced })
     }
 
-    /// Returns up to `rows_max` rows to delete for a slice of `state`. Without a remaining plan, it
-    /// plans about `records_max` records ahead.
+    /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most. Without a
+    /// remaining plan, it plans up to `records_max` records ahead.
     ///
     /// # Errors
     /// When the disk cannot be read.
-    pub fn rows(&self, slice: Slice, state: &State, records_max: usize, rows_max: usize) -> Result<SweepSlice> {
+    pub fn rows(&self, slice: Slice, state: &State, records_max: usize, pages_max: usize) -> Result<SweepSlice> {
+        let disk = state.durable.read()?;
         let left = self.plan.lock().take().filter(|(of, _)| *of == slice.replaced);
         let mut plan = match left {
             Some((_, plan)) => plan,
-            None => plan_sweep(state.durable.read()?.as_ref(), &state.long, slice.span, records_max)?,
+            None => SweepPlan::new(&*disk, slice.to, records_max)?,
         };
-        let rows = plan.next_slice(rows_max);
+        let rows = plan.next_slice(&*disk, pages_max)?;
         if rows.end.is_none() {
             *self.plan.lock() = Some((slice.replaced, plan));
         }
@@ -140,13 +140,9 @@ impl SweepProgress {
     }
 
     /// Records that rows were deleted from the disk. Ignored if the state was replaced meanwhile.
-    pub fn advance(&self, slice: Slice, end: Option<SweepEnd>) {
+    pub fn advance(&self, slice: Slice, end: Option<i64>) {
         let mut sweep = self.sweep.lock();
-        let Some(SweepEnd { next, done }) = end.filter(|_| sweep.replaced == slice.replaced) else { return };
-        sweep.next = next;
-        if done {
-            sweep.swept = next;
-        }
+        sweep.swept = end.filter(|_| sweep.replaced == slice.replaced).unwrap_or(sweep.swept);
         drop(sweep);
         self.moved.notify_waiters();
     }
@@ -187,23 +183,19 @@ mod tests {
 
     use super::*;
 
-    fn end(next: i64, done: bool) -> SweepEnd {
-        SweepEnd { next, done }
-    }
-
     #[test]
     fn slice_below_the_compact_revision_does_not_finish_the_sweep() {
         let progress = SweepProgress::new(-1, -1);
         assert_eq!(progress.slice(100), None);
         progress.compacted(10);
         let slice = progress.slice(100).unwrap();
-        assert_eq!(slice.span, SweepSpan { from: -1, to: 10, compact: 10 });
+        assert_eq!(slice.to, 10);
         progress.advance(slice, None);
         assert_eq!(progress.slice(100), Some(slice), "rows of the plan are left");
-        progress.advance(slice, Some(end(10, false)));
+        progress.advance(slice, Some(9));
         let slice = progress.slice(100).unwrap();
-        assert_eq!(slice.span.from, 10, "the records of revision 10 itself are still to be looked at");
-        progress.advance(slice, Some(end(10, true)));
+        assert_eq!(slice.to, 10, "the plan ended early");
+        progress.advance(slice, Some(10));
         assert_eq!(progress.slice(100), None);
     }
 
@@ -211,10 +203,10 @@ mod tests {
     fn sweep_covers_flushed_revisions_only() {
         let progress = SweepProgress::new(10, -1);
         let slice = progress.slice(4).unwrap();
-        assert_eq!(slice.span, SweepSpan { from: -1, to: 4, compact: 10 });
-        progress.advance(slice, Some(end(4, true)));
+        assert_eq!(slice.to, 4);
+        progress.advance(slice, Some(4));
         assert_eq!(progress.slice(4), None);
-        assert_eq!(progress.slice(12).unwrap().span, SweepSpan { from: 4, to: 10, compact: 10 });
+        assert_eq!(progress.slice(12).unwrap().to, 10);
     }
 
     #[test]
@@ -224,15 +216,15 @@ mod tests {
         progress.compacted(10);
         drop(first);
         let slice = progress.slice(100).unwrap();
-        assert_eq!(slice.span, SweepSpan { from: -1, to: 5, compact: 10 });
+        assert_eq!(slice.to, 5);
         let is_reached = || pin!(progress.reached(10)).poll(&mut Context::from_waker(Waker::noop())).is_ready();
         assert!(!is_reached());
-        progress.advance(slice, Some(end(5, true)));
+        progress.advance(slice, Some(5));
         assert_eq!(progress.slice(100), None);
         assert!(is_reached(), "a stalled reader does not delay a physical compaction");
         assert!(second.holds());
         drop(second);
-        assert_eq!(progress.slice(100).unwrap().span, SweepSpan { from: 5, to: 10, compact: 10 });
+        assert_eq!(progress.slice(100).unwrap().to, 10);
         let of_old_state = progress.pin(10);
         progress.end_pins();
         assert!(!of_old_state.holds());
@@ -245,7 +237,7 @@ mod tests {
         let progress = SweepProgress::new(100, 20);
         let of_the_old = progress.slice(200).unwrap();
         progress.reset(150, 30);
-        progress.advance(of_the_old, Some(end(100, true)));
-        assert_eq!(progress.slice(200).unwrap().span, SweepSpan { from: 30, to: 150, compact: 150 });
+        progress.advance(of_the_old, Some(100));
+        assert_eq!(progress.slice(200).unwrap().to, 150);
     }
 }

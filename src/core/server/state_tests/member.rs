@@ -9,7 +9,8 @@ use quorate_state::{
     apply::{Applied, Applier, ClosedGeneration, Reads, SharedState, read_applied},
     mvcc::{Flush, Revision, StoredRevisions},
 };
-use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_storage::backend::{Backend, Durable, Table, index};
+use quorate_testing::flat_rows;
 use quorate_verify::model::Model;
 
 pub(crate) struct TestMember {
@@ -105,16 +106,9 @@ impl TestMember {
         let received = super::memory(1).remove(0);
         let source = other.disk.read().unwrap();
         received
-            .commit(&mut |batch| {
-                for table in Table::ALL {
-                    for row in source.scan(table, &[])? {
-                        let (key, value) = row?;
-                        batch.append(table, key, value)?;
-                    }
-                }
-                Ok(())
-            })
+            .commit(&mut |batch| flat_rows(&*source)?.iter().try_for_each(|(table, key, value)| batch.put(*table, key, value)))
             .unwrap();
+        index::convert(&*received).unwrap();
         let revisions = StoredRevisions::read(received.read().unwrap().as_ref()).unwrap();
         self.disk = Arc::clone(&received);
         self.applier.install(received).unwrap();
@@ -146,15 +140,12 @@ impl TestMember {
 
     pub(crate) fn dump(&self) -> Dump {
         let disk = self.disk.read().unwrap();
-        let rows = |table| disk.scan(table, &[]).unwrap().map(Result::unwrap);
-        let records = rows(Table::Record).map(|(key, _)| Revision::from_record_key(key).unwrap()).collect();
-        let index_rows = rows(Table::Index).count() + rows(Table::Long).count();
-        let mut hash = 0;
-        for table in Table::ALL {
-            for (key, value) in rows(table) {
-                hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value);
-            }
-        }
+        let rows = flat_rows(&*disk).unwrap();
+        let of = |wanted: &'static [Table]| rows.iter().filter(|(table, ..)| wanted.contains(table));
+        let records = of(&[Table::Record]).map(|(_, key, _)| Revision::from_record_key(key).unwrap()).collect();
+        let entries = |tree| index::Summary::of_tree(&*disk, tree).unwrap().entries as usize;
+        let index_rows = entries(index::Tree::Current) + entries(index::Tree::History);
+        let hash = rows.iter().fold(0, |hash, (_, key, value)| crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value));
         Dump { records, index_rows, hash }
     }
 }

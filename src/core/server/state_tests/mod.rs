@@ -31,7 +31,6 @@ const STEPS: usize = 160;
 /// A hash that a compaction requested and that is computed later.
 struct LateHash {
     view: View,
-    _pin: quorate_storage::backend::Pin,
     compact: i64,
     expected: u32,
 }
@@ -76,12 +75,10 @@ impl World {
         assert_eq!(events, expected, "{command:?}");
         if let (Command::Compact(request), true) = (&command, is_done) {
             let member = &self.members[0];
-            let state = member.backend.state();
-            let pin = state.long.pin();
-            let view = View::new(state, request.revision);
+            let view = View::new(member.backend.state(), request.revision);
             view.disk().unwrap();
             let expected = self.model.past().hash(request.revision, previous);
-            self.late_hashes.push(LateHash { view, _pin: pin, compact: previous, expected });
+            self.late_hashes.push(LateHash { view, compact: previous, expected });
             member.allow_sweep();
         }
     }
@@ -144,7 +141,7 @@ impl World {
 
     fn check_reads(&mut self, at: usize) {
         let (revision, request) = (self.draw.revision(&self.model), self.draw.range());
-        let effort = RangeBudget { keys_max: self.draw.below(10) as usize, bytes_max: self.draw.below(400) as usize };
+        let effort = RangeBudget { keys_max: self.draw.below(90) as usize, bytes_max: self.draw.below(400) as usize };
         let store = &self.members[at].state.store;
         let present = store.current_revision();
         let read = store.read_at(revision, |view| run_range(view, &range_options(&request))).unwrap();
@@ -241,7 +238,7 @@ impl World {
             }
         }
         if self.draw.below(24) == 0 && !self.late_hashes.is_empty() {
-            let LateHash { view, compact, expected, .. } = self.late_hashes.remove(0);
+            let LateHash { view, compact, expected } = self.late_hashes.remove(0);
             assert_eq!(hash_view(&view, compact).unwrap(), expected, "at {} compacted at {compact}", view.upper().main);
         }
     }

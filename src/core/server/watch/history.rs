@@ -5,7 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::watch::{History, HistoryError};
-use quorate_state::mvcc::{MvccStore, RevisionChanges};
+use quorate_state::{
+    key_range::KeyRange,
+    mvcc::{MvccStore, Revisions},
+};
 use quorate_storage::backend::BackendError;
 
 /// Gives the watch hub access to the store.
@@ -36,8 +39,12 @@ impl History for StoreHistory {
         self.0.compact_revision()
     }
 
-    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>, HistoryError> {
+    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError> {
         self.read_from(from, |store| store.history(from, to, bytes_max))
+    }
+
+    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError> {
+        self.read_from(from, |store| store.history_of(keys, from, to, bytes_max))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {

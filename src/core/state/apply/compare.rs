@@ -90,16 +90,16 @@ fn holds_within(view: &View, compare: &Compare, target: CompareTarget, budget: &
     };
     let range = KeyRange::new(&compare.key, &compare.range_end);
     if let KeyRange::One(key) = &range {
-        return match view.newest(key)?.filter(|found| !found.version.tombstone) {
+        return match view.get(key)? {
             Some(found) => holds_for(&found, budget),
             None => Ok(Some(holds_without_keys(compare, target))),
         };
     }
     let mut scan = view.scan_within(&range, budget.keys_max)?;
     let mut any = false;
-    while let Some((_, found)) = scan.next_key(view.upper())? {
+    while let Some((_, found)) = scan.next_key()? {
         any = true;
-        let holds = holds_for(&found, budget)?;
+        let holds = holds_for(found, budget)?;
         if holds != Some(true) {
             budget.keys_max = scan.steps_left();
             return Ok(holds);
@@ -188,12 +188,12 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
         let start = starts[segment].clone();
         let range = behind.map_or(KeyRange::From(start.clone()), |end| KeyRange::Between(start, starts[end].clone()));
         let mut scan = view.scan(&range)?;
-        while let Some((key, found)) = scan.next_key(view.upper())? {
-            while starts.get(segment + 1).is_some_and(|next| **next <= key) {
+        while let Some((key, found)) = scan.next_key()? {
+            while starts.get(segment + 1).is_some_and(|next| ***next <= *key) {
                 segment += 1;
             }
             for column in columns.iter_mut().filter(|column| column.is_needed[segment]) {
-                with_value(view, &found, column.target, |held| column.add(segment, held))?;
+                with_value(view, found, column.target, |held| column.add(segment, held))?;
             }
         }
         segment = behind.unwrap_or(starts.len());

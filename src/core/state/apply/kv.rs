@@ -1,5 +1,7 @@
 //! Put, delete and range inside a write transaction.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest,
@@ -96,22 +98,17 @@ pub(crate) fn delete_range(
     request: &DeleteRangeRequest,
     reads: &mut Reads,
 ) -> Result<DeleteReply> {
-    let (mut keys, mut previous) = (Vec::new(), Vec::new());
-    txn.keys_to_delete(&KeyRange::new(&request.key, &request.range_end), |view, key, found| {
+    let (mut previous, generation) = (Vec::new(), Arc::clone(txn.generation()));
+    let deleted = txn.delete_range(&KeyRange::new(&request.key, &request.range_end), |view, key, found| {
         if request.prev_kv {
-            previous.extend(reads.record(view, &found)?);
+            previous.extend(reads.record(view, found)?);
         }
-        keys.push((key, found.version.lease));
+        if found.version.lease != 0 {
+            lessor.detach(found.version.lease, key, &generation);
+        }
         Ok(())
     })?;
-    txn.expect_changes(keys.len());
-    for (key, lease) in &keys {
-        txn.delete(key);
-        if *lease != 0 {
-            lessor.detach(*lease, key, txn.generation());
-        }
-    }
-    Ok(DeleteReply { revision: txn.revision(), deleted: keys.len() as i64, previous })
+    Ok(DeleteReply { revision: txn.revision(), deleted: deleted as i64, previous })
 }
 
 /// Reads a range at this point of a transaction, or at the requested revision.

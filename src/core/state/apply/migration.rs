@@ -80,7 +80,7 @@ pub(crate) fn run_step(shared: &SharedState, step: &Step) -> Result<Verdict<Vec<
     };
     let effects = match action {
         Action::Begin(begin) => begin_session(shared, &mut migration, step.session, begin).map_err(Refusal::from),
-        Action::Records(records) => receive(shared, &mut migration, records).map_err(Refusal::from),
+        Action::Records(records) => receive(shared, &mut migration, records)?.map_err(Refusal::from),
         Action::Kept(kept) => delete_unkept(shared, &mut migration, kept)?.map_err(Refusal::from),
         Action::Users(users) => receive_users(shared, users).map_err(Refusal::from),
         Action::Leases(leases) => receive_leases(shared, leases)?.map_err(Refusal::from),
@@ -117,6 +117,7 @@ fn checked<'s>(migration: &Migration, step: &'s Step) -> std::result::Result<&'s
     }
 }
 
+type Checked = std::result::Result<(Vec<ReceivedRecord>, Revision, i64, i64), MigrationRefusal>;
 type Done = std::result::Result<Vec<Effect>, MigrationRefusal>;
 
 fn begin_session(shared: &SharedState, migration: &mut Migration, session: u64, begin: &Begin) -> Done {
@@ -149,7 +150,29 @@ fn begin_session(shared: &SharedState, migration: &mut Migration, session: u64, 
     Ok(ended)
 }
 
-fn receive(shared: &SharedState, migration: &mut Migration, records: &Records) -> Done {
+fn receive(shared: &SharedState, migration: &mut Migration, records: &Records) -> Result<Done> {
+    let (rows, last, compact, complete) = match check_records(shared, migration, records) {
+        Ok(checked) => checked,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let (store, current, compact_before) = (&shared.store, shared.store.current_revision(), shared.store.compact_revision());
+    store.add_received(rows)?;
+    let last = if complete > last.main { Revision::new(complete, 0) } else { last };
+    migration.set_received(last);
+    let mut effects = Vec::new();
+    if (complete, compact) != (current, compact_before) {
+        store.complete_received(complete, compact, last.main == complete);
+        effects.push(Effect::HistoryReceived);
+    }
+    if compact != compact_before {
+        effects.push(Effect::Compacted { revision: compact, previous: compact_before });
+    }
+    Ok(Ok(effects))
+}
+
+/// Returns the parsed records, the last revision that is received with them, and the compact revision and
+/// the complete revision after them.
+fn check_records(shared: &SharedState, migration: &mut Migration, records: &Records) -> Checked {
     let (store, received) = (&shared.store, migration.received());
     let parse = |row: &Record| ReceivedRecord::parse(&row.revision, row.value.clone());
     let rows: Vec<_> = records.records.iter().map(parse).collect::<Option<_>>().ok_or(MigrationRefusal::Malformed)?;
@@ -174,18 +197,7 @@ fn receive(shared: &SharedState, migration: &mut Migration, records: &Records) -
         return Err(MigrationRefusal::Gaps);
     }
     migration.state.gaps_until = gaps_until;
-    store.add_received(rows);
-    let last = if complete > last.main { Revision::new(complete, 0) } else { last };
-    migration.set_received(last);
-    let mut effects = Vec::new();
-    if (complete, compact) != (current, compact_before) {
-        store.complete_received(complete, compact, last.main == complete);
-        effects.push(Effect::HistoryReceived);
-    }
-    if compact != compact_before {
-        effects.push(Effect::Compacted { revision: compact, previous: compact_before });
-    }
-    Ok(effects)
+    Ok((rows, last, compact, complete))
 }
 
 fn delete_unkept(shared: &SharedState, migration: &mut Migration, kept: &Kept) -> Result<Done> {
@@ -222,7 +234,7 @@ fn receive_leases(shared: &SharedState, leases: &Leases) -> Result<Done> {
         // A lease with many keys comes in several parts.
         lessor.grant(lease.id, lease.granted_secs, generation);
         for key in &lease.keys {
-            if let Some(found) = view.newest(key)?.filter(|found| found.version.lease == lease.id) {
+            if let Some(found) = view.get(key)?.filter(|found| found.version.lease == lease.id) {
                 lessor.attach(lease.id, key, found.revision, generation);
             }
         }

@@ -27,7 +27,7 @@ use quorate_proto::{
 use super::{
     super::{
         auth::{AuthCommand, Author, TokenIssue},
-        mvcc::{Flush, Revision, RevisionChanges, SweepSpan, hash_kv, plan_sweep, run_range},
+        mvcc::{Flush, Revision, RevisionChanges, SweepPlan, hash_kv, run_range},
     },
     Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState, range_options,
 };
@@ -51,11 +51,11 @@ impl World {
 
     fn flush(&mut self) {
         let (backend, compact) = (self.state.store.backend(), self.state.store.compact_revision());
-        for sweep in [None, Some(SweepSpan { from: -1, to: compact, compact }).filter(|_| compact >= 0)] {
+        for sweep in [None, Some(compact).filter(|_| compact >= 0)] {
             let ClosedGeneration { generation, state, .. } = self.applier.close_generation().unwrap();
-            let swept = sweep.map(|span| {
-                let mut plan = plan_sweep(state.durable.read().unwrap().as_ref(), &state.long, span, usize::MAX).unwrap();
-                plan.next_slice(usize::MAX)
+            let swept = sweep.map(|to| {
+                let disk = state.durable.read().unwrap();
+                SweepPlan::new(&*disk, to, usize::MAX).unwrap().next_slice(&*disk, usize::MAX).unwrap()
             });
             let flush = Flush::new(state, generation, swept);
             flush.commit().unwrap();

@@ -2,7 +2,7 @@
 //!
 //! Members and the position in the log belong to the old cluster and are left out.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, ops::Range};
 
 use bytes::Bytes;
 use prost::Message;
@@ -27,7 +27,8 @@ use super::{
 };
 use quorate_storage::{
     backend::{
-        self, Batch, Compressor, Durable, DurableRead, Table, Version,
+        self, BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
+        index::{self, KeyVersion, Summary, Tree},
         table::{self, meta},
         unpack_record,
     },
@@ -37,11 +38,11 @@ use quorate_storage::{
 
 /// Bytes of records in one commit.
 const BYTES_PER_COMMIT: usize = 4 << 20;
-/// Bytes of index rows that are sorted together. Rows in random order would change every page of
-/// the index in each commit.
+/// Bytes of versions that are sorted together. Keys in random order would change every node of the
+/// index in each commit.
 const INDEX_BYTES_SORTED: usize = 80 << 20;
-/// Index rows in one commit. Each may change a page, which stays in memory until the commit.
-const INDEX_ROWS_PER_COMMIT: usize = 10_000;
+/// Versions in one commit. Each may change a node, which stays in memory until the commit.
+const VERSIONS_PER_COMMIT: usize = 10_000;
 /// Entries of other buckets in one commit.
 const ROWS_PER_COMMIT: usize = 100_000;
 
@@ -71,7 +72,7 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
 }
 
 /// Reads all records of a store, and returns the CRC-32C over their keys and values in etcd's form.
-/// Fails if the index has another number of rows.
+/// Fails if the index has another number of entries.
 pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
     let (mut hash, mut records) = (0, 0);
     for row in disk.scan(Table::Record, &[])? {
@@ -79,8 +80,12 @@ pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
         hash = add_to_hash(hash, key, &unpack_record(disk, key, stored)?);
         records += 1;
     }
-    disk.check_row_count(Table::Index, records - disk.scan(Table::Long, &[])?.count() as u64)?;
-    Ok(hash)
+    let counted = Summary::of_tree(disk, Tree::Current)?.entries + Summary::of_tree(disk, Tree::History)?.entries;
+    if counted == records {
+        Ok(hash)
+    } else {
+        Err(BackendError::RowCount { table: Table::Record.name(), counted, found: records })
+    }
 }
 
 fn add_to_hash(hash: u32, key: &[u8], record: &[u8]) -> u32 {
@@ -92,11 +97,9 @@ fn add_to_hash(hash: u32, key: &[u8], record: &[u8]) -> u32 {
 ///
 /// Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
 pub fn add_empty_record(batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
-    let (revision, mut key, mut value) = (Revision::new(revision, 0), Vec::new(), Vec::new());
-    table::index_key(&[], revision, &mut key);
-    Version { create: 0, version: 0, lease: 0, tombstone: false, value_bytes: Some(0) }.encode(&mut value);
+    let revision = Revision::new(revision, 0);
     batch.append(Table::Record, revision.record_key(false).as_ref(), &[])?;
-    batch.put(Table::Index, &key, &value)
+    index::add_versions(batch, &[(b"", revision, Version::default())])
 }
 
 /// Returns the compact revision, or -1.
@@ -134,24 +137,22 @@ struct KeyImport {
     hash: u32,
     /// Keys whose newest version has a lease.
     attached: HashMap<Bytes, (i64, Revision)>,
-    index: IndexRows,
+    index: Unindexed,
 }
 
-/// Rows of the index that are not written yet.
+/// Versions that are not in the index yet.
 #[derive(Default)]
-struct IndexRows {
-    /// Keys and values, one after the other.
-    bytes: Vec<u8>,
-    /// Where each row begins, and the lengths of its key and value.
-    rows: Vec<(u32, u16, u8)>,
-    is_table_used: bool,
+struct Unindexed {
+    /// Their keys, one after the other.
+    keys: Vec<u8>,
+    /// Each with the place of its key.
+    versions: Vec<KeyVersion<Range<u32>>>,
 }
 
 /// Rows of one commit.
 #[derive(Default)]
 struct KeyRows {
     records: Vec<(Revision, bool, Bytes)>,
-    long: Vec<(Revision, Version)>,
     bytes: usize,
 }
 
@@ -165,7 +166,7 @@ impl KeyImport {
                 std::mem::take(&mut pending).commit(store, &mut compressor)?;
                 progress(self.bytes);
             }
-            if self.index.bytes.len() >= INDEX_BYTES_SORTED {
+            if self.index.bytes() >= INDEX_BYTES_SORTED {
                 self.index.write(store)?;
             }
         }
@@ -187,7 +188,7 @@ impl KeyImport {
         let version = if tombstone {
             Version::TOMBSTONE
         } else {
-            let value_bytes = Some(kv.value.len() as u32);
+            let value_bytes = kv.value.len() as u32;
             Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone, value_bytes }
         };
         if version.lease != 0 {
@@ -195,11 +196,7 @@ impl KeyImport {
         } else if !self.attached.is_empty() {
             self.attached.remove(&kv.key);
         }
-        if table::is_long(&kv.key) {
-            rows.long.push((revision, version));
-        } else {
-            self.index.add(&kv.key, revision, version);
-        }
+        self.index.add(&kv.key, revision, version);
         self.last = revision;
         self.hash = add_to_hash(self.hash, key, &record);
         self.bytes += record.len() as u64;
@@ -209,32 +206,31 @@ impl KeyImport {
     }
 }
 
-impl IndexRows {
+impl Unindexed {
     fn add(&mut self, key: &[u8], revision: Revision, version: Version) {
         // Growing in steps would need the old and the new memory at once. Untouched pages cost nothing.
-        self.bytes.reserve((INDEX_BYTES_SORTED + 2 * table::BACKEND_KEY_BYTES_MAX).saturating_sub(self.bytes.len()));
-        let begin = self.bytes.len();
-        table::index_key(key, revision, &mut self.bytes);
-        let middle = self.bytes.len();
-        version.encode(&mut self.bytes);
-        self.rows.push((begin as u32, (middle - begin) as u16, (self.bytes.len() - middle) as u8));
+        if self.versions.is_empty() {
+            self.keys.reserve(INDEX_BYTES_SORTED);
+            self.versions.reserve(INDEX_BYTES_SORTED / size_of::<KeyVersion<Range<u32>>>() + 1);
+        }
+        let start = self.keys.len() as u32;
+        self.keys.extend_from_slice(key);
+        self.versions.push((start..self.keys.len() as u32, revision, version));
+    }
+
+    fn bytes(&self) -> usize {
+        self.keys.len() + size_of_val(&self.versions[..])
     }
 
     fn write(&mut self, store: &dyn Durable) -> Result<()> {
-        let row = |&(begin, key, value): &(u32, u16, u8)| {
-            self.bytes[begin as usize..][..usize::from(key) + usize::from(value)].split_at(key.into())
-        };
-        self.rows.sort_unstable_by_key(|place| row(place).0);
-        for rows in self.rows.chunks(INDEX_ROWS_PER_COMMIT) {
-            store.commit(&mut |batch| {
-                rows.iter().map(row).try_for_each(|(key, value)| {
-                    if self.is_table_used { batch.put(Table::Index, key, value) } else { batch.append(Table::Index, key, value) }
-                })
-            })?;
+        let key = |place: &Range<u32>| &self.keys[place.start as usize..place.end as usize];
+        self.versions.sort_unstable_by_key(|(place, revision, _)| (key(place), *revision));
+        for versions in self.versions.chunks(VERSIONS_PER_COMMIT) {
+            let versions: Vec<_> = versions.iter().map(|(place, revision, version)| (key(place), *revision, *version)).collect();
+            store.commit(&mut |batch| index::add_versions(batch, &versions))?;
         }
-        self.bytes.clear();
-        self.rows.clear();
-        self.is_table_used = true;
+        self.keys.clear();
+        self.versions.clear();
         Ok(())
     }
 }
@@ -243,16 +239,9 @@ impl KeyRows {
     fn commit(self, store: &dyn Durable, compressor: &mut Compressor) -> Result<()> {
         store.commit(&mut |batch| {
             let mut batch = compressor.wrap(batch);
-            let mut value = Vec::new();
-            for (revision, tombstone, record) in &self.records {
-                batch.append(Table::Record, revision.record_key(*tombstone).as_ref(), record)?;
-            }
-            let mut encoded = |version: &Version| {
-                value.clear();
-                version.encode(&mut value);
-                value.clone()
-            };
-            self.long.iter().try_for_each(|(at, version)| batch.append(Table::Long, &table::revision_key(*at), &encoded(version)))
+            self.records
+                .iter()
+                .try_for_each(|(at, tombstone, record)| batch.append(Table::Record, at.record_key(*tombstone).as_ref(), record))
         })?;
         Ok(())
     }

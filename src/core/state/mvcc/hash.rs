@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::{
-    record::key_in,
     store::{MvccStore, RevisionRefusal},
     view::View,
+    window::Window,
 };
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{BackendError, Result, Table, table::TREE_OLDEST_ROW},
+    backend::{Result, Table, append_record_crc, table::TREE_OLDEST_ROW},
     revision::Revision,
 };
 
@@ -23,6 +23,9 @@ const BUCKET: &[u8] = b"key";
 
 /// Bytes of changes that are hashed with one view. An open view keeps the disk from reusing pages.
 const BYTES_PER_VIEW: usize = 4 << 20;
+
+/// Versions below the compact revision that are looked up in one pass over the index. Each takes 16 bytes.
+const VERSIONS_PER_PASS: usize = 2_000_000;
 
 /// A hash, and the revisions that it covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,16 +67,35 @@ pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<K
 /// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
 /// the compact revision does not count.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    let nothing_alive = view.scan(&KeyRange::From(Bytes::new()))?.next_key(view.upper())?.is_none();
-    let newest_until = if nothing_alive { Revision::new(compact, u32::MAX) } else { view.upper() };
+    let has_keys = view.scan(&KeyRange::From(Bytes::new()))?.next_key()?.is_some();
+    let kept_at = if has_keys { view.upper().main } else { compact };
+    // The versions to hash of the main revisions up to `kept_to`, in order.
+    let (mut kept, mut kept_to) = (Vec::new().into_iter().peekable(), -1);
     let mut hash = crc32c::crc32c(BUCKET);
-    view.records(Revision::default(), |at, tombstone, record| {
-        if at.main > compact || is_hashed(view, at, tombstone, record, newest_until)? {
-            hash = add_record(hash, at, tombstone, record);
+    view.stored_records(Revision::default(), |at, tombstone, record| {
+        if at.main <= compact && at.main > kept_to {
+            let window = versions_between(view, kept_at, at.main, compact)?;
+            (kept, kept_to) = (window.items.into_iter().peekable(), window.to);
+        }
+        // A version whose record is lost must not hide the following ones.
+        while kept.next_if(|kept| *kept < (at.main, at.sub)).is_some() {}
+        if at.main > compact || kept.next_if_eq(&(at.main, at.sub)).is_some() {
+            hash = add_record(hash, view, at, tombstone, record)?;
         }
         Ok(true)
     })?;
     Ok(hash)
+}
+
+/// Returns the main and sub revisions of the first versions in `[from, to]` that are visible at `main`, in order.
+fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window<u32>> {
+    let (mut scan, mut window) =
+        (view.scan_at(&KeyRange::From(Bytes::new()), main, usize::MAX)?, Window::new(from, to, VERSIONS_PER_PASS));
+    while let Some((_, found)) = scan.next_key()? {
+        window.add(found.revision.main, found.revision.sub);
+    }
+    window.items.sort_unstable();
+    Ok(window)
 }
 
 /// Hashes the changes of the main revisions `(after, to]`. `None` if `after` is compacted.
@@ -81,13 +103,14 @@ pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32
     let (mut hash, mut next) = (0, Some(Revision::new(after + 1, 0)));
     while let Some(from) = next.take() {
         let mut bytes = 0;
-        View::new(store.backend().state(), to).records(from, |at, tombstone, record| {
+        let view = View::new(store.backend().state(), to);
+        view.stored_records(from, |at, tombstone, record| {
             if bytes > BYTES_PER_VIEW {
                 next = Some(at);
                 return Ok(false);
             }
             bytes += record.len();
-            hash = add_record(hash, at, tombstone, record);
+            hash = add_record(hash, &view, at, tombstone, record)?;
             Ok(true)
         })?;
     }
@@ -97,25 +120,17 @@ pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32
 /// Like [`hash_changes`], from one view that was opened before the changes were swept.
 pub fn hash_changes_in(view: &View, after: i64) -> Result<u32> {
     let mut hash = 0;
-    view.records(Revision::new(after + 1, 0), |at, tombstone, record| {
-        hash = add_record(hash, at, tombstone, record);
+    view.stored_records(Revision::new(after + 1, 0), |at, tombstone, record| {
+        hash = add_record(hash, view, at, tombstone, record)?;
         Ok(true)
     })?;
     Ok(hash)
 }
 
-fn add_record(hash: u32, at: Revision, tombstone: bool, record: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c_append(hash, at.record_key(tombstone).as_ref()), record)
-}
-
-/// Whether a record at or below the compact revision is hashed.
-fn is_hashed(view: &View, at: Revision, tombstone: bool, record: &[u8], newest_until: Revision) -> Result<bool> {
-    if tombstone {
-        return Ok(false);
-    }
-    let damaged = || BackendError::Damaged { table: Table::Record.name(), key: at.record_key(tombstone).as_ref().to_vec() };
-    let key = Bytes::copy_from_slice(key_in(record).ok_or_else(damaged)?);
-    Ok(view.newest_at(&key, newest_until)?.is_some_and(|found| found.revision == at))
+/// Continues a hash with a record, which may be compressed.
+fn add_record(hash: u32, view: &View, at: Revision, tombstone: bool, stored: &[u8]) -> Result<u32> {
+    let key = at.record_key(tombstone);
+    append_record_crc(crc32c::crc32c_append(hash, key.as_ref()), view.disk()?, key.as_ref(), stored)
 }
 
 /// Replicated tables besides the history of keys.

@@ -4,6 +4,12 @@ use std::fmt;
 
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint};
 
+use super::record::{record_len, write_record};
+use quorate_storage::{
+    backend::{DurableRead, Found, Result, Version, unpack_record_to, unpacked_len},
+    revision::Revision,
+};
+
 /// The field number of `kvs` in etcd's `RangeResponse`.
 pub const KVS_FIELD: u32 = 2;
 
@@ -27,10 +33,27 @@ impl KvList {
     }
 
     pub fn push(&mut self, record: &[u8]) {
+        self.begin(record.len()).extend_from_slice(record);
+    }
+
+    /// Appends a record that may be compressed.
+    pub(super) fn push_stored(&mut self, disk: &dyn DurableRead, revision: Revision, stored: &[u8]) -> Result<()> {
+        unpack_record_to(disk, revision.record_key(false).as_ref(), stored, self.begin(unpacked_len(stored)))
+    }
+
+    /// Appends the record for `keys_only`, made from the index alone. It has no value and, as in etcd
+    /// 3.7, no lease.
+    pub(super) fn push_key(&mut self, key: &[u8], found: &Found) {
+        let version = Version { lease: 0, ..found.version };
+        write_record(self.begin(record_len(key, &[], found.revision, &version)), key, &[], found.revision, &version);
+    }
+
+    /// Begins the frame of a record with this length, which the caller must append.
+    fn begin(&mut self, length: usize) -> &mut Vec<u8> {
         encode_key(KVS_FIELD, WireType::LengthDelimited, &mut self.frames);
-        encode_varint(record.len() as u64, &mut self.frames);
-        self.frames.extend_from_slice(record);
+        encode_varint(length as u64, &mut self.frames);
         self.len += 1;
+        &mut self.frames
     }
 
     /// The number of records.

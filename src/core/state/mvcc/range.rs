@@ -6,14 +6,14 @@ use quorate_proto::mvccpb::KeyValue;
 use super::{
     admission::{Admission, Admit, ResultSize},
     kv_list::KvList,
-    record::{decode_record, value_of, without_value},
-    view::{Found, Records, View},
+    record::{decode_record, value_of},
+    view::{Records, View},
 };
-use crate::key_range::KeyRange;
-use quorate_storage::{backend::Result, revision::Revision};
-
-/// Approximate size of the numbers in a record.
-const NUMBERS_BYTES: usize = 16;
+use crate::key_range::{KeyRange, successor};
+use quorate_storage::{
+    backend::{Found, Result},
+    revision::Revision,
+};
 
 /// The order of the result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,10 +65,14 @@ impl RangeOptions {
         }
     }
 
-    /// Returns the record of a version for the reply, without its value if only keys were
-    /// requested.
-    pub fn show(&self, view: &View, key: &Bytes, found: &Found) -> Result<Bytes> {
-        if self.keys_only { Ok(without_value(key, found.revision, &found.version)) } else { view.record(found) }
+    /// Appends the record of a version to a reply, without its value if only keys were requested.
+    pub fn show(&self, view: &View, key: &[u8], found: &Found, kvs: &mut KvList) -> Result<()> {
+        if self.keys_only {
+            kvs.push_key(key, found);
+        } else {
+            kvs.push(&view.record_in_place(found)?);
+        }
+        Ok(())
     }
 
     fn keeps(&self, found: &Found) -> bool {
@@ -89,7 +93,7 @@ impl RangeOptions {
 /// A limit for the work of ranges. Each range reduces it by what it used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RangeBudget {
-    /// Keys to step over, including deleted ones.
+    /// Versions to step over.
     pub keys_max: usize,
     /// Bytes of records to read.
     pub bytes_max: usize,
@@ -121,6 +125,8 @@ pub struct RangeResult {
 
 /// A range reports [`ResultSize::ManyKeys`] after this many keys, a few milliseconds of reading.
 const MANY_KEYS: i64 = 10_000;
+/// A sorted range with a limit drops the keys beyond that limit in groups of at least this size.
+const SORTED_AT_ONCE: usize = 64;
 
 /// Runs a range on a view.
 ///
@@ -151,86 +157,97 @@ pub fn run_range_if(
         return one(view, key, options, budget);
     }
     let limit = usize::try_from(options.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let natural_records = options.natural_order() && !options.keys_only;
-    let collect_max = if options.natural_order() {
-        limit
-    } else if options.unordered && !options.is_filtered() {
-        limit.saturating_add(1)
-    } else {
-        usize::MAX
+    let Some(Selection { mut result, keys }) = select(view, options, limit, &mut budget.keys_max, admit)? else {
+        return Ok(None);
     };
-    let upper = view.upper();
-    let mut scan = view.scan_within(&options.range, budget.keys_max)?;
-    let mut result = RangeResult::default();
-    let mut places = Vec::new();
-    let mut found_keys = Vec::new();
-    let mut kept = 0;
-    while let Some((key, found)) = scan.next_key(upper)? {
-        result.count += 1;
-        if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
-            return Ok(None);
-        }
-        if options.count_only || !options.keeps(&found) {
-            continue;
-        }
-        kept += 1;
-        if kept > collect_max {
-            continue;
-        }
-        if natural_records {
-            places.push(found.location());
-        } else {
-            found_keys.push((key, found));
-        }
+    if options.sort_by == SortBy::Value && !options.count_only {
+        return by_value(view, options, &keys, limit, (result, budget), admit);
     }
-    budget.keys_max = scan.steps_left();
-    if budget.keys_max == 0 {
-        return Ok(None);
+    if options.keys_only || options.count_only {
+        keys.iter().for_each(|(key, found)| result.kvs.push_key(key, found));
+        let bytes = result.kvs.frames().len();
+        return Ok((budget.take_bytes(bytes) && admit(ResultSize::Exactly(bytes)) != Admission::Refused).then_some(result));
     }
-    if options.count_only {
-        return Ok(Some(result));
-    }
-    result.more = kept > limit;
-    if options.sort_by == SortBy::Value {
-        return by_value(view, options, &found_keys, limit, (result, budget), admit);
-    }
-    sort(options, &mut found_keys);
-    found_keys.truncate(limit);
-    if !options.keys_only {
-        places.extend(found_keys.into_iter().map(|(_, found)| found.location()));
-        match view.read_records(&places, budget.bytes_max, admit)? {
-            None => return Ok(None),
-            Some(Records::Found(found)) => result.found = found,
-            Some(Records::Copied(kvs)) => {
-                budget.take_bytes(kvs.frames().len());
-                result.kvs = kvs;
-            }
+    match view.read_records(&keys.into_iter().map(|(_, found)| found).collect::<Vec<_>>(), budget.bytes_max, admit)? {
+        None => return Ok(None),
+        Some(Records::Found(found)) => result.found = found,
+        Some(Records::Copied(kvs)) => {
+            budget.take_bytes(kvs.frames().len());
+            result.kvs = kvs;
         }
-        return Ok(Some(result));
-    }
-    let bytes = found_keys.iter().map(|(key, _)| key.len() + NUMBERS_BYTES).sum();
-    if admit(ResultSize::Exactly(bytes)) == Admission::Refused {
-        return Ok(None);
-    }
-    for (key, found) in &found_keys {
-        let shown = options.show(view, key, found)?;
-        if !budget.take_bytes(shown.len()) {
-            return Ok(None);
-        }
-        result.kvs.push(&shown);
     }
     Ok(Some(result))
+}
+
+/// What the index says about a range.
+#[derive(Default)]
+struct Selection {
+    /// Has `count` and `more`. For `keys_only` in key order, it is complete.
+    result: RangeResult,
+    /// The versions to return, in order. If they are to be sorted by value, all that may be returned.
+    /// Their keys are empty unless the reply is made from them.
+    keys: Vec<(Bytes, Found)>,
+}
+
+/// Finds the versions that a range returns, and counts its keys. It reads only as many keys as it
+/// returns, unless they must be filtered or sorted. `None` if it runs out of steps or is refused.
+fn select(
+    view: &View,
+    options: &RangeOptions,
+    limit: usize,
+    steps_left: &mut usize,
+    admit: &mut Admit<'_>,
+) -> Result<Option<Selection>> {
+    let Selection { mut result, mut keys } = Selection::default();
+    let is_last_keys = options.sort_by == SortBy::Key && options.descend && !options.is_filtered() && limit < usize::MAX;
+    // The part of the range that is not scanned, and so must be counted.
+    let mut rest = Some(options.range.clone());
+    if !options.count_only {
+        let scanned =
+            if is_last_keys { view.end_of_range(&options.range, limit + 1, steps_left)? } else { options.range.clone() };
+        rest = (scanned != options.range).then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
+        let stops_at_limit = options.natural_order() || options.unordered && !options.is_filtered();
+        let (mut scan, mut kept) = (view.scan_within(&scanned, *steps_left)?, 0);
+        while let Some((key, found)) = scan.next_key()? {
+            result.count += 1;
+            if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
+                return Ok(None);
+            }
+            if !options.keeps(found) {
+                continue;
+            }
+            kept += 1;
+            if !(options.keys_only && options.natural_order()) {
+                keys.push((if options.keys_only { Bytes::copy_from_slice(key) } else { Bytes::new() }, found.clone()));
+            } else if kept <= limit {
+                result.kvs.push_key(key, found);
+            }
+            if kept > limit && stops_at_limit {
+                rest = Some(options.range.starting_at(successor(key)));
+                break;
+            }
+            if keys.len() / 2 > limit.max(SORTED_AT_ONCE) {
+                keep_first(options, &mut keys, limit);
+            }
+        }
+        (*steps_left, result.more) = (scan.steps_left(), kept > limit);
+        keep_first(options, &mut keys, limit);
+    }
+    result.count += rest.map_or(Ok(0), |rest| view.count(&rest, steps_left))?;
+    if options.descend && options.sort_by == SortBy::Key {
+        keys.reverse();
+    }
+    Ok((*steps_left > 0).then_some(Selection { result, keys }))
 }
 
 /// Whether the records of a range fit in `budget`. Nothing is copied.
 pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -> Result<bool> {
     if let KeyRange::One(key) = range {
-        let found = view.newest(key)?.filter(|found| !found.version.tombstone);
-        return found.map_or(Ok(true), |found| Ok(budget.take_bytes(view.record_bytes(&found)?)));
+        return view.get(key)?.map_or(Ok(true), |found| Ok(budget.take_bytes(view.record_bytes(&found)?)));
     }
     let mut scan = view.scan_within(range, budget.keys_max)?;
-    while let Some((_, found)) = scan.next_key(view.upper())? {
-        if !budget.take_bytes(view.record_bytes(&found)?) {
+    while let Some((_, found)) = scan.next_key()? {
+        if !budget.take_bytes(view.record_bytes(found)?) {
             return Ok(false);
         }
     }
@@ -239,29 +256,25 @@ pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -
 }
 
 fn one(view: &View, key: &Bytes, options: &RangeOptions, budget: &mut RangeBudget) -> Result<Option<RangeResult>> {
-    let Some(found) = view.newest(key)?.filter(|found| !found.version.tombstone) else {
-        return Ok(Some(RangeResult::default()));
-    };
+    let Some(found) = view.get(key)? else { return Ok(Some(RangeResult::default())) };
     let mut result = RangeResult { count: 1, ..RangeResult::default() };
     if !options.count_only && options.keeps(&found) {
         // Sorted by value, `keys_only` reads the record and keeps the lease: see `by_value`.
         if options.sort_by == SortBy::Value {
             return by_value(view, options, &[(key.clone(), found)], usize::MAX, (result, budget), &mut |_| Admission::Admitted);
         }
-        let shown = options.show(view, key, &found)?;
-        if !budget.take_bytes(shown.len()) {
-            return Ok(None);
-        }
-        result.kvs.push(&shown);
+        options.show(view, key, &found, &mut result.kvs)?;
     }
-    Ok(Some(result))
+    Ok(budget.take_bytes(result.kvs.iter().map(<[u8]>::len).sum()).then_some(result))
 }
 
-/// Sorts the keys. Equal ones stay in key order, also when descending.
-fn sort(options: &RangeOptions, keys: &mut [(Bytes, Found)]) {
+/// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by key or by
+/// value. Equal ones stay in key order, also when descending.
+fn keep_first(options: &RangeOptions, keys: &mut Vec<(Bytes, Found)>, limit: usize) {
     let rank: fn(&Found) -> i64 = match options.sort_by {
-        SortBy::Key | SortBy::Value if options.descend => return keys.reverse(),
-        SortBy::Key | SortBy::Value => return,
+        SortBy::Key if options.descend => return drop(keys.drain(..keys.len().saturating_sub(limit))),
+        SortBy::Key => return keys.truncate(limit),
+        SortBy::Value => return,
         SortBy::Version => |found| found.version.version,
         SortBy::Create => |found| found.version.create,
         SortBy::Mod => |found| found.revision.main,
@@ -271,6 +284,7 @@ fn sort(options: &RangeOptions, keys: &mut [(Bytes, Found)]) {
     } else {
         keys.sort_by_key(|(_, found)| rank(found));
     }
+    keys.truncate(limit);
 }
 
 /// Sorts by value, which reads all records even if only keys are returned. As in etcd, the lease is

@@ -3,18 +3,18 @@
 //! They are added above the current revision, where no reader sees them. When a revision is complete,
 //! it becomes the current one.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use bytes::Bytes;
 use quorate_proto::mvccpb::KeyValue;
 
 use super::{
-    record::{DeleteEncoder, DeleteRecords, decode_record},
+    record::{DeleteEncoder, decode_record, tombstone_of},
     store::MvccStore,
     view::View,
 };
 use quorate_storage::{
-    backend::{Result, Table, Version, table::meta},
+    backend::{OverlayVersion, Result, Table, Version, table::meta},
     revision::Revision,
 };
 
@@ -35,7 +35,7 @@ impl ReceivedRecord {
         let is_mark = record.is_empty();
         let KeyValue { key, create_revision: create, mod_revision, version, lease, value } =
             decode_record(record.clone(), revision).ok()?;
-        let value_bytes = Some(value.len() as u32);
+        let value_bytes = value.len() as u32;
         let version = if tombstone { Version::TOMBSTONE } else { Version { create, version, lease, tombstone, value_bytes } };
         (tombstone || is_mark || mod_revision == revision.main).then_some(Self { revision, key, version, record })
     }
@@ -44,16 +44,19 @@ impl ReceivedRecord {
 impl MvccStore {
     /// Adds records. Their revisions must ascend, and be above the current one and those that were
     /// added before.
-    pub(crate) fn add_received(&self, records: Vec<ReceivedRecord>) {
-        let generation = &self.backend().state().active;
+    pub(crate) fn add_received(&self, records: Vec<ReceivedRecord>) -> Result<()> {
+        let state = self.backend().state();
+        let (generation, view) = (Arc::clone(&state.active), View::new(state, i64::MAX));
         if records.is_empty() {
-            return;
+            return Ok(());
         }
         generation.put_small(Table::Meta, meta::INCOMPLETE, &[1]);
         for ReceivedRecord { revision, key, version, record } in records {
             assert!(revision.main > self.current_revision(), "readers do not see records of incomplete revisions");
-            generation.insert(key, revision, version, record);
+            let existed = view.get(&key)?.is_some();
+            generation.insert(key, revision, OverlayVersion { version, record, existed });
         }
+        Ok(())
     }
 
     /// Makes all records up to `main` readable, and the history below `compact` unreadable. With
@@ -82,7 +85,7 @@ impl MvccStore {
             }
             if !tombstone && !kept.contains(&revision) {
                 let key = decode_record(Bytes::copy_from_slice(record), revision)?.key;
-                if view.newest(&key)?.is_some_and(|newest| newest.revision == revision) {
+                if view.get(&key)?.is_some_and(|newest| newest.revision == revision) {
                     deleted.push(key);
                 }
             }
@@ -91,11 +94,12 @@ impl MvccStore {
         let (mut last, mut encoder) = (last, DeleteEncoder::default());
         let tombstones = deleted.into_iter().map(|key| {
             last = if last.main < at { Revision::new(at, 0) } else { Revision::new(at, last.sub + 1) };
-            let DeleteRecords { key, tombstone: record, .. } = encoder.encode(&key, at);
+            let (key, event) = encoder.encode(&key, at);
+            let record = tombstone_of(&event, &key);
             ReceivedRecord { revision: last, key, version: Version::TOMBSTONE, record }
         });
         let tombstones = tombstones.collect();
-        self.add_received(tombstones);
+        self.add_received(tombstones)?;
         Ok(last)
     }
 }

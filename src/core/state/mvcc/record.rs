@@ -21,37 +21,39 @@ const VALUE_FIELD: u32 = 5;
 
 /// Encodes a record in a single allocation. [`key_of`] returns its key without a copy.
 pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> Bytes {
-    let bytes_len = |data: &[u8]| if data.is_empty() { 0 } else { 1 + encoded_len_varint(data.len() as u64) + data.len() };
+    let mut out = BytesMut::with_capacity(record_len(key, value, revision, version));
+    write_record(&mut out, key, value, revision, version);
+    out.freeze()
+}
+
+/// Returns the length of a record.
+pub(super) fn record_len(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> usize {
     let int_len = |int: i64| if int == 0 { 0 } else { 1 + encoded_len_varint(int.cast_unsigned()) };
-    let mod_revision = revision.main;
-    let len = bytes_len(key)
-        + int_len(version.create)
-        + int_len(mod_revision)
-        + int_len(version.version)
-        + bytes_len(value)
-        + int_len(version.lease);
-    let mut out = BytesMut::with_capacity(len);
-    let put_bytes = |out: &mut BytesMut, tag: u8, data: &[u8]| {
+    let numbers = int_len(version.create) + int_len(revision.main) + int_len(version.version) + int_len(version.lease);
+    field_len(key) + field_len(value) + numbers
+}
+
+/// Appends a record to `out`.
+pub(super) fn write_record<B: BufMut>(out: &mut B, key: &[u8], value: &[u8], revision: Revision, version: &Version) {
+    let put_bytes = |out: &mut B, tag: u8, data: &[u8]| {
         if !data.is_empty() {
             out.put_u8(tag << 3 | 2);
             encode_varint(data.len() as u64, out);
             out.put_slice(data);
         }
     };
-    let put_int = |out: &mut BytesMut, tag: u8, int: i64| {
+    let put_int = |out: &mut B, tag: u8, int: i64| {
         if int != 0 {
             out.put_u8(tag << 3);
             encode_varint(int.cast_unsigned(), out);
         }
     };
-    put_bytes(&mut out, 1, key);
-    put_int(&mut out, 2, version.create);
-    put_int(&mut out, 3, mod_revision);
-    put_int(&mut out, 4, version.version);
-    put_bytes(&mut out, VALUE_FIELD as u8, value);
-    put_int(&mut out, 6, version.lease);
-    debug_assert_eq!(out.len(), len);
-    out.freeze()
+    put_bytes(out, 1, key);
+    put_int(out, 2, version.create);
+    put_int(out, 3, revision.main);
+    put_int(out, 4, version.version);
+    put_bytes(out, VALUE_FIELD as u8, value);
+    put_int(out, 6, version.lease);
 }
 
 /// The records of a large delete share buffers of this many bytes.
@@ -65,18 +67,10 @@ pub(crate) struct DeleteEncoder {
     count: usize,
 }
 
-/// The records of a delete.
-pub(crate) struct DeleteRecords {
-    pub key: Bytes,
-    /// The stored record. Like in etcd it contains only the key, not the revision.
-    pub tombstone: Bytes,
-    /// The record for watchers. See [`delete_event_record`].
-    pub event: Bytes,
-}
-
 impl DeleteEncoder {
-    pub(crate) fn encode(&mut self, key: &[u8], main: i64) -> DeleteRecords {
-        let key_field = if key.is_empty() { 0 } else { 1 + encoded_len_varint(key.len() as u64) + key.len() };
+    /// Returns the key and the record for watchers, which share their buffer. See [`delete_event_record`].
+    pub(crate) fn encode(&mut self, key: &[u8], main: i64) -> (Bytes, Bytes) {
+        let key_field = field_len(key);
         let len = key_field + 1 + encoded_len_varint(main.cast_unsigned());
         if self.buffer.capacity() < len {
             // Small deletes do not keep more memory than they need.
@@ -92,9 +86,18 @@ impl DeleteEncoder {
         self.buffer.put_u8(3 << 3);
         encode_varint(main.cast_unsigned(), &mut self.buffer);
         let event = self.buffer.split().freeze();
-        let tombstone = event.slice(..key_field);
-        DeleteRecords { key: tombstone.slice(key_field - key.len()..), tombstone, event }
+        (key_of(&event, key.len()), event)
     }
+}
+
+/// Returns the stored record of a delete from its record for watchers. As in etcd it has only the key.
+pub(crate) fn tombstone_of(event: &Bytes, key: &[u8]) -> Bytes {
+    event.slice(..field_len(key))
+}
+
+/// Returns the length of a field of bytes.
+fn field_len(data: &[u8]) -> usize {
+    if data.is_empty() { 0 } else { 1 + encoded_len_varint(data.len() as u64) + data.len() }
 }
 
 /// Returns the key of a record that this program has written. It shares the record's buffer.
@@ -142,12 +145,6 @@ fn damaged(revision: Revision) -> BackendError {
     BackendError::Damaged { table: Table::Record.name(), key: revision.record_key(false).as_ref().to_vec() }
 }
 
-/// Returns the record for `keys_only`, made from the index alone. It has no value and, as in etcd
-/// 3.7, no lease.
-pub(crate) fn without_value(key: &[u8], revision: Revision, version: &Version) -> Bytes {
-    encode_record(key, &[], revision, &Version { lease: 0, ..*version })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -157,7 +154,7 @@ mod tests {
     fn records_of_large_deletes_share_buffers() {
         let mut encoder = DeleteEncoder::default();
         let records: Vec<_> = (0..10_000).map(|at| encoder.encode(format!("{at:08}").as_bytes(), 7)).collect();
-        let is_adjacent = |pair: &&[DeleteRecords]| pair[0].event.as_ptr_range().end == pair[1].event.as_ptr();
+        let is_adjacent = |pair: &&[(Bytes, Bytes)]| pair[0].1.as_ptr_range().end == pair[1].1.as_ptr();
         let buffers = records.len() - records.windows(2).filter(is_adjacent).count();
         assert!(buffers < 100, "{buffers} buffers");
     }
@@ -176,18 +173,17 @@ mod tests {
                 lease,
             };
             assert_eq!(ours, theirs.encode_to_vec());
+            assert_eq!(ours.len(), record_len(key, value, Revision::new(300, 4), &version));
             assert_eq!(key_of(&ours, key.len()), key);
             assert_eq!(value_of(&ours, Revision::new(300, 4)).unwrap(), value);
             assert_eq!(key_in(&ours), Some(key));
             let mut encoder = DeleteEncoder::default();
             for main in [1, 300, 300, i64::MAX] {
-                let deleted = encoder.encode(key, main);
-                assert_eq!((&*deleted.key, key_in(&deleted.tombstone)), (key, Some(key)));
-                assert_eq!(deleted.event, delete_event_record(key, main));
-                assert_eq!(
-                    deleted.tombstone,
-                    KeyValue { key: Bytes::copy_from_slice(key), ..KeyValue::default() }.encode_to_vec()
-                );
+                let (deleted, event) = encoder.encode(key, main);
+                let tombstone = tombstone_of(&event, key);
+                assert_eq!((&*deleted, key_in(&tombstone)), (key, Some(key)));
+                assert_eq!(event, delete_event_record(key, main));
+                assert_eq!(tombstone, KeyValue { key: Bytes::copy_from_slice(key), ..KeyValue::default() }.encode_to_vec());
             }
         }
     }

@@ -1,305 +1,232 @@
-//! Scans keys in order. It merges the generations, the long keys and the index on disk, and returns
-//! the newest visible version of each key.
+//! Scans keys in order. It merges the layers in memory with the index on disk, and returns the
+//! version that each key has at the view's revision.
 
 use std::ops::Bound;
 
 use bytes::Bytes;
 use crossbeam_skiplist::{SkipMap, map::Entry};
 
-use super::view::{Found, View};
+use super::{count::STEPS_PER_NODE, view::View};
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{BackendError, DurableRead, IndexKey, OverlayVersion, Result, Rows, Table, Version, table},
+    backend::{
+        DurableRead, Found, IndexKey, OverlayVersion, RangeDelete, Result,
+        index::{self, Cursor, Tree},
+    },
     revision::Revision,
 };
 
-/// A run of at least this many deleted keys is remembered as a gap (see [`super::gaps`]).
-const GAP_KEYS_MIN: usize = 256;
 /// After stepping over this many versions of one key, a scan seeks to the next key instead.
 const STEPS_BEFORE_SEEK: usize = 8;
+/// A long key counts as one more step for each of these many bytes.
+const KEY_BYTES_PER_STEP: usize = 1024;
 
-/// Iterates over keys in order, with their newest visible versions. Deleted keys are skipped.
+/// Iterates over keys in order, with their versions. Deleted keys are skipped.
 pub struct Scan<'a> {
-    view: &'a View,
-    range: KeyRange,
+    bounds: Bounds<'a>,
     /// Newest first: if two sources have the same key, the first one has the newer version.
-    sources: Vec<Head<'a>>,
-    /// Number of versions that it may still step over. At 0 it has stopped.
+    sources: Vec<Source<'a>>,
+    /// The source of the last key. It has not moved on yet, so that the caller can borrow the key.
+    current: Option<usize>,
+}
+
+/// What limits all sources of a scan.
+struct Bounds<'a> {
+    disk: &'a dyn DurableRead,
+    main: i64,
+    end: Option<Bytes>,
+    /// Deletes of ranges that are still in memory, newest first.
+    deletes: Vec<&'a RangeDelete>,
+    /// Number of versions that the scan may still step over. At 0 it has stopped.
     steps_left: usize,
 }
 
-struct Head<'a> {
-    source: Source<'a>,
-    /// The next key of the source with its newest visible version. `None` at the end.
-    head: Option<(Bytes, Found)>,
+struct Source<'a> {
+    keys: Keys<'a>,
+    head: Head,
+    /// How many of [`Bounds::deletes`] are newer than this source.
+    deletes: usize,
 }
 
-enum Source<'a> {
-    Generation(MapKeys<'a, OverlayVersion>),
-    Long(MapKeys<'a, Version>),
-    Disk(DiskKeys<'a>),
+/// What a source knows about the key at which it is.
+enum Head {
+    Found(Found),
+    Deleted,
+    /// The version is of another revision. The source stops at it nevertheless: its next visible
+    /// version may be far beyond the last key that the caller wants.
+    Invisible,
+}
+
+enum Keys<'a> {
+    /// The versions of a layer, and the one at which it is.
+    Memory(&'a SkipMap<IndexKey, OverlayVersion>, Option<Entry<'a, IndexKey, OverlayVersion>>),
+    Disk(Tree, Option<Cursor<'a>>),
 }
 
 impl View {
-    /// Returns a scan over the keys of `range` with their newest versions, in key order and without
-    /// deleted keys.
+    /// Returns a scan over the keys of `range`.
     pub fn scan(&self, range: &KeyRange) -> Result<Scan<'_>> {
         self.scan_within(range, usize::MAX)
     }
 
     /// Like [`Self::scan`], but stops after `steps_max` versions. See [`Scan::steps_left`].
     pub(crate) fn scan_within(&self, range: &KeyRange, steps_max: usize) -> Result<Scan<'_>> {
-        let mut scan = Scan { view: self, range: range.clone(), sources: Vec::new(), steps_left: steps_max };
-        scan.open()?;
+        self.scan_at(range, self.upper().main, steps_max)
+    }
+
+    /// Like [`Self::scan_within`], at an earlier main revision.
+    pub(super) fn scan_at(&self, range: &KeyRange, main: i64, steps_max: usize) -> Result<Scan<'_>> {
+        let mut bounds = Bounds { disk: self.disk()?, main, end: range.end(), deletes: Vec::new(), steps_left: steps_max };
+        let mut sources = Vec::new();
+        for generation in self.generations() {
+            for layer in generation.layers().collect::<Vec<_>>().into_iter().rev() {
+                if !layer.versions.is_empty() {
+                    sources.push(Source {
+                        keys: Keys::Memory(&layer.versions, None),
+                        head: Head::Invisible,
+                        deletes: bounds.deletes.len(),
+                    });
+                }
+                bounds.deletes.extend(layer.delete.iter().filter(|delete| range.overlaps(&delete.start, delete.end.as_deref())));
+            }
+        }
+        let is_past = main < index::newest_revision(bounds.disk)?.main;
+        for tree in [Tree::Current].into_iter().chain(is_past.then_some(Tree::History)) {
+            sources.push(Source { keys: Keys::Disk(tree, None), head: Head::Invisible, deletes: bounds.deletes.len() });
+        }
+        let mut scan = Scan { bounds, sources, current: None };
+        scan.move_sources(|source, bounds| source.advance(Some(range.start()), bounds))?;
         Ok(scan)
     }
 }
 
-impl Scan<'_> {
-    /// Moves every source to the start of the range.
-    fn open(&mut self) -> Result<()> {
-        self.sources.clear();
-        if self.range.is_empty() {
-            return Ok(());
-        }
-        let (view, upper) = (self.view, self.view.upper());
-        let first = IndexKey::new(self.range.start().clone(), upper);
-        let mut add = |source| self.sources.push(Head { source, head: None });
-        for generation in view.generations().filter(|generation| !generation.index().is_empty()) {
-            add(Source::Generation(MapKeys::new(generation.index(), first.clone())));
-        }
-        // The read transaction must be opened before the long keys are read. Then it still has the
-        // records of all versions that are found, even if a sweep deletes them later.
-        let disk = view.disk()?;
-        if !view.state().long.versions().is_empty() {
-            add(Source::Long(MapKeys::new(view.state().long.versions(), first.clone())));
-        }
-        add(Source::Disk(DiskKeys::new(disk, &self.range)?));
-        for head in &mut self.sources {
-            head.advance(&self.range, upper, &mut self.steps_left)?;
-        }
-        self.sources.retain(|head| head.head.is_some());
-        Ok(())
-    }
-
-    /// Skips the keys before `start`. A source that is already past `start` stays where it is.
-    pub fn skip_to(&mut self, start: Bytes) -> Result<()> {
-        let first = IndexKey::new(start.clone(), self.view.upper());
-        self.range = self.range.starting_at(start);
-        for head in self.sources.iter_mut().filter(|head| head.head.as_ref().is_some_and(|(key, _)| *key < first.key)) {
-            match &mut head.source {
-                Source::Generation(keys) => keys.at = Cursor::Before(first.clone()),
-                Source::Long(keys) => keys.at = Cursor::Before(first.clone()),
-                Source::Disk(keys) => *keys = DiskKeys::new(keys.disk, &self.range)?,
-            }
-            head.advance(&self.range, first.revision, &mut self.steps_left)?;
-        }
-        Ok(())
+impl<'a> Scan<'a> {
+    /// Skips the keys before `start`, which must be after the last key.
+    pub fn skip_to(&mut self, start: &Bytes) -> Result<()> {
+        self.current = None;
+        self.move_sources(|source, bounds| if *source.key() < **start { source.advance(Some(start), bounds) } else { Ok(true) })
     }
 
     /// How many versions it may still step over, including deleted and invisible ones. At 0 it has
     /// stopped early, and the result is incomplete.
     pub(crate) fn steps_left(&self) -> usize {
-        self.steps_left
+        self.bounds.steps_left
     }
 
     /// Returns the next key that is not deleted.
-    pub fn next_key(&mut self, upper: Revision) -> Result<Option<(Bytes, Found)>> {
-        // The first of consecutive deleted keys, and their number.
-        let (mut gap, mut deleted) = (None, 0);
-        loop {
-            let Some(first) = self.first() else {
-                if self.steps_left > 0 {
-                    self.remember(gap, deleted, self.range.end().cloned());
-                }
-                return Ok(None);
-            };
-            let (key, found) = self.sources[first].head.take().expect("a source that was chosen has a head");
-            self.sources[first].advance(&self.range, upper, &mut self.steps_left)?;
-            for head in &mut self.sources[first + 1..] {
-                if head.head.as_ref().is_some_and(|(other, _)| *other == key) {
-                    head.advance(&self.range, upper, &mut self.steps_left)?;
-                }
+    #[inline]
+    pub fn next_key(&mut self) -> Result<Option<(&[u8], &Found)>> {
+        let current = loop {
+            if let Some(current) = self.current.take() {
+                self.pass(current)?;
             }
-            let gave_up = self.steps_left == 0;
-            if gave_up || !found.version.tombstone {
-                if deleted >= GAP_KEYS_MIN {
-                    self.remember(gap, deleted, Some(key.clone()));
-                }
-                return Ok((!gave_up).then_some((key, found)));
+            let first = (0..self.sources.len()).min_by(|a, b| self.sources[*a].key().cmp(self.sources[*b].key()));
+            self.current = first.filter(|_| self.bounds.steps_left > 0);
+            match self.current {
+                None => return Ok(None),
+                Some(first) if matches!(self.sources[first].head, Head::Found(_)) => break &self.sources[first],
+                Some(_) => {}
             }
-            deleted += 1;
-            // Known gaps are looked up rarely: a lookup and a restart cost as much as a few steps.
-            if deleted.is_power_of_two()
-                && let Some(end) = self.view.gaps().and_then(|gaps| gaps.lock().end_of_gap(&key))
-            {
-                if end.is_empty() || !self.range.ends_after(&end) {
-                    self.sources.clear();
-                    continue;
-                }
-                self.range = self.range.starting_at(end);
-                self.open()?;
-                if self.steps_left == 0 {
-                    return Ok(None);
-                }
-            }
-            gap.get_or_insert(key);
-        }
-    }
-
-    /// Records that no key exists from `start` to `end`, if enough keys were deleted there.
-    fn remember(&self, start: Option<Bytes>, deleted: usize, end: Option<Bytes>) {
-        if deleted >= GAP_KEYS_MIN
-            && let (Some(start), Some(gaps)) = (start, self.view.gaps())
-        {
-            gaps.lock().add(start, end);
-        }
-    }
-
-    /// Returns the source with the smallest key. If several have it, returns the newest one.
-    fn first(&self) -> Option<usize> {
-        let mut best: Option<(usize, &Bytes)> = None;
-        for (at, head) in self.sources.iter().enumerate() {
-            if let Some((key, _)) = &head.head
-                && best.is_none_or(|(_, smallest)| key < smallest)
-            {
-                best = Some((at, key));
-            }
-        }
-        best.map(|(at, _)| at)
-    }
-}
-
-impl Head<'_> {
-    fn advance(&mut self, range: &KeyRange, upper: Revision, steps_left: &mut usize) -> Result<()> {
-        self.head = match &mut self.source {
-            Source::Generation(keys) => keys.next(range, upper, steps_left).map(|entry| {
-                let OverlayVersion { version, record } = entry.value();
-                found(&entry, *version, Some(record.clone()))
-            }),
-            Source::Long(keys) => keys.next(range, upper, steps_left).map(|entry| found(&entry, *entry.value(), None)),
-            Source::Disk(keys) => keys.next(range, upper, steps_left)?,
         };
+        Ok(if let Head::Found(found) = &current.head { Some((current.key(), found)) } else { None })
+    }
+
+    /// Moves a source on. If its version is visible, the older sources also move past its key.
+    #[inline]
+    fn pass(&mut self, current: usize) -> Result<()> {
+        let mut older = if matches!(self.sources[current].head, Head::Invisible) { self.sources.len() } else { current + 1 };
+        while older < self.sources.len() {
+            if self.sources[older].key() != self.sources[current].key() {
+                older += 1;
+            } else if !self.sources[older].advance(None, &mut self.bounds)? {
+                self.sources.remove(older);
+            }
+        }
+        if !self.sources[current].advance(None, &mut self.bounds)? {
+            self.sources.remove(current);
+        }
+        Ok(())
+    }
+
+    /// Calls `step` with each source, and drops those for which it returns `false`.
+    fn move_sources(&mut self, step: impl Fn(&mut Source<'a>, &mut Bounds<'a>) -> Result<bool>) -> Result<()> {
+        for at in (0..self.sources.len()).rev() {
+            if !step(&mut self.sources[at], &mut self.bounds)? {
+                self.sources.remove(at);
+            }
+        }
         Ok(())
     }
 }
 
-fn found<V>(entry: &Entry<'_, IndexKey, V>, version: Version, record: Option<Bytes>) -> (Bytes, Found) {
-    let IndexKey { key, revision } = entry.key();
-    (key.clone(), Found { revision: *revision, version, record })
-}
-
-/// Iterates over the keys of a map in memory.
-struct MapKeys<'a, V> {
-    map: &'a SkipMap<IndexKey, V>,
-    at: Cursor<'a, V>,
-}
-
-enum Cursor<'a, V> {
-    Before(IndexKey),
-    /// The last returned version.
-    At(Entry<'a, IndexKey, V>),
-}
-
-impl<'a, V> MapKeys<'a, V> {
-    fn new(map: &'a SkipMap<IndexKey, V>, first: IndexKey) -> Self {
-        Self { map, at: Cursor::Before(first) }
-    }
-
-    /// Returns the newest visible version of the next key. The next entry is usually a neighbour,
-    /// and a step to it is much cheaper than a seek.
-    fn next(&mut self, range: &KeyRange, upper: Revision, steps_left: &mut usize) -> Option<Entry<'a, IndexKey, V>> {
-        let mut entry = match &self.at {
-            Cursor::Before(first) => self.seek(first)?,
-            Cursor::At(last) => self.after(last)?,
-        };
-        loop {
-            *steps_left = steps_left.checked_sub(1)?;
-            if !range.ends_after(&entry.key().key) {
-                return None;
-            }
-            if entry.key().revision <= upper {
-                self.at = Cursor::At(entry.clone());
-                return Some(entry);
-            }
-            // This version is newer than the view, so the scan seeks to the newest visible one.
-            entry = self.seek(&IndexKey::new(entry.key().key.clone(), upper))?;
+impl<'a> Source<'a> {
+    #[inline]
+    fn key(&self) -> &[u8] {
+        match &self.keys {
+            Keys::Memory(_, entry) => entry.as_ref().map_or(&[], |entry| &entry.key().key),
+            Keys::Disk(_, cursor) => cursor.as_ref().map_or(&[], Cursor::key),
         }
     }
 
-    /// Returns the first version of the key after that of `last`.
-    fn after(&self, last: &Entry<'a, IndexKey, V>) -> Option<Entry<'a, IndexKey, V>> {
-        let key = &last.key().key;
-        let mut entry = last.next()?;
-        for _ in 0..STEPS_BEFORE_SEEK {
-            if entry.key().key != *key {
-                return Some(entry);
+    /// Moves to the next key, or to the first one at or after `start`. Returns whether there is one.
+    #[inline]
+    fn advance<'k>(&mut self, mut start: Option<&'k Bytes>, bounds: &mut Bounds<'a>) -> Result<bool>
+    where
+        'a: 'k,
+    {
+        while self.step(start, bounds)? {
+            match bounds.deletes[..self.deletes].iter().find(|delete| delete.hides(self.key(), bounds.main)) {
+                None => return Ok(true),
+                Some(RangeDelete { end: None, .. }) => break,
+                Some(RangeDelete { end, .. }) => start = end.as_ref(),
             }
-            entry = entry.next()?;
         }
-        // Revision 0 sorts after all versions of this key.
-        self.seek(&IndexKey::new(key.clone(), Revision::default()))
+        Ok(false)
     }
 
-    fn seek(&self, from: &IndexKey) -> Option<Entry<'a, IndexKey, V>> {
-        self.map.lower_bound(Bound::Included(from))
-    }
-}
-
-/// Iterates over the keys of the index on disk.
-struct DiskKeys<'a> {
-    disk: &'a dyn DurableRead,
-    rows: Rows<'a>,
-    /// The common prefix of all versions of the last returned key.
-    prefix: Vec<u8>,
-}
-
-impl<'a> DiskKeys<'a> {
-    fn new(disk: &'a dyn DurableRead, range: &KeyRange) -> Result<Self> {
-        let mut from = Vec::new();
-        match range {
-            // The terminator excludes longer keys that begin with this one.
-            KeyRange::One(key) => table::index_prefix(key, &mut from),
-            _ => table::escape(range.start(), &mut from),
-        }
-        from.truncate(table::BACKEND_KEY_BYTES_MAX);
-        Ok(Self { disk, rows: disk.scan(Table::Index, &from)?, prefix: Vec::new() })
-    }
-
-    fn next(&mut self, range: &KeyRange, upper: Revision, steps_left: &mut usize) -> Result<Option<(Bytes, Found)>> {
-        let mut steps = 0;
-        let mut key = Vec::new();
-        loop {
-            let Some(left) = steps_left.checked_sub(1) else { return Ok(None) };
-            *steps_left = left;
-            let Some(row) = self.rows.next() else { return Ok(None) };
-            let (at, value) = row?;
-            let damaged = || BackendError::Damaged { table: Table::Index.name(), key: at.to_vec() };
-            let (prefix, revision) = table::split_index_key(at).ok_or_else(damaged)?;
-            let older = prefix == self.prefix;
-            if older || revision > upper {
-                steps += 1;
-                if steps >= STEPS_BEFORE_SEEK {
-                    steps = 0;
-                    let mut from = prefix.to_vec();
-                    table::push_inverted(if older { Revision::default() } else { upper }, &mut from);
-                    self.rows = self.disk.scan(Table::Index, &from)?;
+    /// Like [`Self::advance`], but ignores the deletes of ranges.
+    #[inline]
+    fn step(&mut self, start: Option<&Bytes>, bounds: &mut Bounds<'a>) -> Result<bool> {
+        let Bounds { disk, main, end, steps_left, .. } = bounds;
+        *steps_left = steps_left.saturating_sub(1 + self.key().len() / KEY_BYTES_PER_STEP);
+        let head = match &mut self.keys {
+            _ if *steps_left == 0 => None,
+            Keys::Memory(versions, at) => {
+                let upper = Revision::new(*main, u32::MAX);
+                let seek = |key: &Bytes, revision| versions.lower_bound(Bound::Included(&IndexKey::new(key.clone(), revision)));
+                let newest = match (start, &*at) {
+                    (Some(start), _) => seek(start, upper),
+                    // The next key is usually a neighbour, and a step to it is much cheaper than a seek.
+                    (None, Some(last)) => std::iter::successors(last.next(), Entry::next)
+                        .take(STEPS_BEFORE_SEEK)
+                        .find(|entry| entry.key().key != last.key().key)
+                        .or_else(|| seek(&last.key().key, Revision::default())),
+                    (None, None) => None,
+                };
+                *at = newest.filter(|entry| end.as_ref().is_none_or(|end| entry.key().key < *end)).map(|newest| {
+                    let older = (newest.key().revision > upper).then(|| seek(&newest.key().key, upper)).flatten();
+                    older.filter(|older| older.key().key == newest.key().key).unwrap_or(newest)
+                });
+                at.as_ref().map(|entry| match entry.key().revision {
+                    revision if revision > upper => Head::Invisible,
+                    revision => entry.value().found_at(revision).map_or(Head::Deleted, Head::Found),
+                })
+            }
+            Keys::Disk(tree, cursor) => {
+                if let Some(start) = start {
+                    *steps_left = steps_left.saturating_sub(STEPS_PER_NODE);
+                    *cursor = Some(Cursor::new(*disk, *tree, start, end.as_deref())?);
                 }
-                continue;
+                let entry = cursor.as_mut().map_or(Ok(None), |cursor| cursor.next_at(*main))?;
+                entry.map(|entry @ index::Entry { revision, version, .. }| {
+                    if entry.is_visible_at(*main) {
+                        Head::Found(Found { revision, version, record: None })
+                    } else {
+                        Head::Invisible
+                    }
+                })
             }
-            table::unescape(prefix, &mut key);
-            if !range.ends_after(&key) {
-                return Ok(None);
-            }
-            if key < *range.start() {
-                // A truncated start key may lie before the range.
-                key.clear();
-                continue;
-            }
-            let version = Version::decode(value).ok_or_else(damaged)?;
-            self.prefix.clear();
-            self.prefix.extend_from_slice(prefix);
-            return Ok(Some((key.into(), Found { revision, version, record: None })));
-        }
+        };
+        Ok(head.map(|head| self.head = head).is_some())
     }
 }

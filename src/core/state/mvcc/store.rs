@@ -8,12 +8,7 @@ use std::sync::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{
-    event::{Change, ChangeKind, RevisionChanges},
-    key_count::KeyCount,
-    record::{decode_record, delete_event_record},
-    view::View,
-};
+use super::view::View;
 use crate::key_range::KeyRange;
 use quorate_storage::{
     backend::{Backend, BackendError, Durable, DurableRead, Result, Table, etcd_record_bytes, table::meta},
@@ -48,7 +43,6 @@ pub struct MvccStore {
     between: Mutex<()>,
     /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
     kept_deletes: Mutex<(i64, KeptDeletes)>,
-    key_count: Mutex<KeyCount>,
 }
 
 impl MvccStore {
@@ -61,7 +55,6 @@ impl MvccStore {
             current,
             compact,
             between: Mutex::default(),
-            key_count: Mutex::default(),
             kept_deletes: Mutex::new((NEVER_COMPACTED, KeptDeletes::default())),
         })
     }
@@ -75,7 +68,7 @@ impl MvccStore {
         self.backend.replace(durable, || {
             between = Some(self.between.lock());
             self.compact.store(compact, Ordering::SeqCst);
-        })?;
+        });
         self.publish(current);
         Ok(())
     }
@@ -95,38 +88,14 @@ impl MvccStore {
     }
 
     /// Makes revisions up to `main` readable.
-    fn publish(&self, main: i64) {
+    pub(super) fn publish(&self, main: i64) {
         self.current.store(main, Ordering::SeqCst);
     }
 
-    /// Returns the number of keys. It may read the whole index; `None` if a compaction interrupts.
+    /// Returns the number of keys. `None` if compactions keep overtaking the count.
     pub fn count_keys(&self) -> Result<Option<i64>> {
-        let before = self.key_count.lock().at(self.current_revision());
-        if let Some(counted) = before.counted {
-            return Ok(Some(counted + before.added));
-        }
-        let zero = Bytes::from_static(&[0]);
-        let read = self.read_at(before.to, |view| {
-            let (mut scan, mut keys) = (view.scan(&KeyRange::new(&zero, &zero))?, 0);
-            while scan.next_key(view.upper())?.is_some() {
-                keys += 1;
-            }
-            Ok(keys)
-        })?;
-        let Ok((keys, _)) = read else { return Ok(None) };
-        let mut count = self.key_count.lock();
-        if count.from == before.from {
-            count.counted = Some(keys - before.added);
-        }
-        Ok(Some(keys))
-    }
-
-    /// Makes revision `main` readable, and records that it changed the number of keys by `added`.
-    pub(super) fn publish_write(&self, main: i64, added: i64) {
-        let mut count = self.key_count.lock();
-        let before = count.at(main - 1);
-        *count = KeyCount { to: main, added: before.added + added, ..before };
-        self.publish(main);
+        let all = KeyRange::From(Bytes::from_static(&[0]));
+        Ok(self.read_at(0, |view| view.count(&all, &mut { usize::MAX }))?.ok().map(|(keys, _)| keys))
     }
 
     /// Raises the compact revision and then the current one, so that a reader that began below the
@@ -233,35 +202,6 @@ impl MvccStore {
         }
         Ok(known.1)
     }
-
-    /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most,
-    /// but at least one revision. The caller must check the compact revision before and after.
-    pub fn history(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>> {
-        let mut out: Vec<RevisionChanges> = Vec::new();
-        let mut bytes = 0;
-        let view = View::new(self.backend.state(), to);
-        view.records(Revision::new(from, 0), |revision, tombstone, record| {
-            if out.last().is_none_or(|last| last.revision != revision.main) {
-                if bytes > bytes_max {
-                    return Ok(false);
-                }
-                out.push(RevisionChanges { revision: revision.main, changes: Vec::new() });
-            }
-            bytes += record.len();
-            let changes = &mut out.last_mut().expect("pushed just above").changes;
-            changes.push(change(revision, tombstone, Bytes::copy_from_slice(record))?);
-            Ok(true)
-        })?;
-        Ok(out.into_iter().map(Arc::new).collect())
-    }
-
-    /// Returns the record that `key` had before main revision `before`. The caller must check the
-    /// compact revision before and after.
-    pub fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>> {
-        let view = View::new(self.backend.state(), before - 1);
-        let found = view.newest(&Bytes::copy_from_slice(key))?.filter(|found| !found.version.tombstone);
-        found.map(|found| view.record(&found)).transpose()
-    }
 }
 
 /// The bytes of the deletes at the compact revision, in both measures of the space quota.
@@ -278,17 +218,13 @@ pub struct StoredRevisions {
     pub current: i64,
     /// -1 if nothing was ever compacted.
     pub compact: i64,
-    /// The main revision at which the next sweep begins. -1 if nothing was ever swept.
+    /// The main revision up to which compactions are complete. -1 if nothing was ever swept.
     pub swept: i64,
 }
 
 impl StoredRevisions {
     pub fn read(disk: &dyn DurableRead) -> Result<Self> {
-        let read = |name: &[u8]| -> Result<Option<i64>> {
-            let Some(value) = disk.get(Table::Meta, name)? else { return Ok(None) };
-            let bytes = value.try_into().map_err(|_| BackendError::Damaged { table: Table::Meta.name(), key: name.to_vec() })?;
-            Ok(Some(i64::from_le_bytes(bytes)))
-        };
+        let read = |name| meta::revision(disk, name);
         let compact = read(meta::COMPACT_REVISION)?.unwrap_or(NEVER_COMPACTED);
         let swept = read(meta::SWEPT_REVISION)?.unwrap_or(NEVER_COMPACTED);
         let mut current = read(meta::CURRENT_REVISION)?.unwrap_or(REVISION_FIRST).max(compact);
@@ -301,14 +237,4 @@ impl StoredRevisions {
         }
         Ok(Self { current, compact, swept })
     }
-}
-
-/// Converts a stored record to a change for watchers.
-fn change(revision: Revision, tombstone: bool, record: Bytes) -> Result<Change> {
-    let kv = decode_record(record.clone(), revision)?;
-    if tombstone {
-        let record = delete_event_record(&kv.key, revision.main);
-        return Ok(Change { kind: ChangeKind::Delete, key: kv.key, record, creates: false });
-    }
-    Ok(Change { kind: ChangeKind::Put, creates: kv.create_revision == kv.mod_revision, key: kv.key, record })
 }

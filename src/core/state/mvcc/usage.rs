@@ -1,173 +1,116 @@
-//! Counts keys, bytes and versions by prefix. It reads only the index, which has the size of each value.
+//! Counts keys, bytes and versions by path. A subtree of the index whose keys all have the same path
+//! is counted from its summary.
 
-use std::{cmp::Reverse, collections::BTreeMap, mem::replace};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use bytes::Bytes;
 use quorate_proto::storage::{PrefixUsage, UsageResponse};
 
-use super::{
-    record::key_in,
-    view::{Found, View},
-};
-use crate::key_range::parent_path;
-use quorate_storage::{
-    backend::{BackendError, IndexKey, Result, Table, Version, table},
-    revision::Revision,
+use crate::key_range::{parent_path, prefix_end};
+use quorate_storage::backend::{
+    DurableRead, Result,
+    index::{Cursor, Item, Subtree, Summary, Tree, Visit},
 };
 
 /// The largest paths are reported, up to this number. The total includes all.
 const PATHS_MAX: usize = 1000;
-/// The number of records that are sampled to find the middle key of a prefix.
-const SAMPLES: i64 = 256;
 
-/// The keys, bytes and versions in one part of a prefix, by path and in total.
-#[derive(Default)]
-pub struct UsageByPath {
-    paths: BTreeMap<Bytes, PrefixUsage>,
-    total: PrefixUsage,
-    /// Small paths were dropped.
-    more: bool,
-}
-
-/// Returns a key that splits a prefix into two parts of similar size, to count them in parallel.
-pub fn middle_key(view: &View, prefix: &Bytes) -> Result<Bytes> {
-    let mut keys = Vec::new();
-    for sample in 0..SAMPLES {
-        let main = i128::from(view.upper().main) * i128::from(sample) / i128::from(SAMPLES);
-        view.records(Revision::new(main as i64, 0), |_, _, record| {
-            keys.extend(key_in(record).filter(|key| key.starts_with(prefix) && !table::is_long(key)).map(Bytes::copy_from_slice));
-            Ok(false)
-        })?;
-    }
-    keys.sort_unstable();
-    keys.dedup();
-    Ok(keys.get(keys.len() / 2).unwrap_or(prefix).clone())
-}
-
-/// Counts the keys on disk below `prefix`, from `start` and before `end`, by their paths up to
-/// `depth` levels deeper. `view` must be of the newest revision.
-pub fn usage_by_prefix(view: &View, prefix: &[u8], depth: usize, start: &Bytes, end: Option<&[u8]>) -> Result<UsageByPath> {
-    let _pin = view.state().long.pin();
-    let mut counter = Counter {
-        view,
-        prefix,
-        depth,
-        start,
-        run: PrefixUsage::default(),
-        usage: UsageByPath::default(),
-        last_long_key: Bytes::new(),
-    };
-    let is_inside = |key: &[u8]| end.map_or_else(|| key.starts_with(prefix), |end| key < end);
-    let (mut from, mut buffer, mut previous) = (Vec::new(), Vec::new(), &[][..]);
-    let long = view.state().long.versions().range(IndexKey::new(start.clone(), view.upper())..);
-    let mut long =
-        long.map(|entry| (entry.key().clone(), *entry.value())).take_while(|(long, _)| is_inside(&long.key)).peekable();
-    table::escape(start, &mut from);
-    for row in view.disk()?.scan(Table::Index, &from[..from.len().min(table::BACKEND_KEY_BYTES_MAX)])? {
-        let (at, value) = row?;
-        let damaged = || BackendError::Damaged { table: Table::Index.name(), key: at.to_vec() };
-        let (escaped, revision) = table::split_index_key(at).ok_or_else(damaged)?;
-        let version = Version::decode(value).ok_or_else(damaged)?;
-        let key = table::unescaped(escaped, &mut buffer);
-        if !is_inside(key) {
-            break;
+/// Counts the keys on disk below `prefix`, by their paths up to `depth` levels deeper.
+pub fn usage_by_prefix(disk: &dyn DurableRead, prefix: &Bytes, depth: usize) -> Result<UsageResponse> {
+    let mut parts = [Parts::new(disk, Tree::Current, prefix, depth)?, Parts::new(disk, Tree::History, prefix, depth)?];
+    let mut usage =
+        UsageResponse { total: Some(PrefixUsage { prefix: prefix.clone(), ..Default::default() }), ..Default::default() };
+    let mut paths = BTreeMap::<Bytes, PrefixUsage>::new();
+    while let Some(next) =
+        parts.iter_mut().filter(|parts| parts.summary.is_some()).min_by(|a, b| a.cursor.key().cmp(b.cursor.key()))
+    {
+        if paths.len() > 4 * PATHS_MAX {
+            // These paths may get more keys. So they stay.
+            let open: Vec<_> = paths.extract_if(.., |path, _| next.cursor.key().starts_with(path)).collect();
+            paths = largest(paths, &mut usage.more).into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
         }
-        while let Some((long, version)) = long.next_if(|(long, _)| *long.key < *key) {
-            counter.count_long(long, version)?;
-        }
-        // Only the record that raises the revision in a restore has no key.
-        if revision <= view.upper() && !key.is_empty() {
-            let is_newest = replace(&mut previous, escaped) != escaped;
-            counter.count(key, is_newest, revision, version)?;
-        }
+        let part = next.take_path()?;
+        add(usage.total.get_or_insert_default(), &part);
+        paths.entry(part.prefix.clone()).and_modify(|sum| add(sum, &part)).or_insert(part);
     }
-    long.try_for_each(|(key, version)| counter.count_long(key, version))?;
-    counter.end_run(end.unwrap_or_default());
-    Ok(counter.usage)
+    usage.paths = largest(paths, &mut usage.more);
+    Ok(usage)
 }
 
-impl UsageByPath {
-    /// Joins the usage of two parts.
-    pub fn join(mut self, other: Self, prefix: Bytes) -> UsageResponse {
-        other.paths.values().for_each(|path| self.add_to_path(path));
-        add(&mut self.total, &other.total);
-        let paths = self.take_largest();
-        UsageResponse { paths, total: Some(PrefixUsage { prefix, ..self.total }), more: self.more || other.more }
-    }
-
-    fn add_to_path(&mut self, part: &PrefixUsage) {
-        self.paths.entry(part.prefix.clone()).and_modify(|sum| add(sum, part)).or_insert_with(|| part.clone());
-    }
-
-    fn take_largest(&mut self) -> Vec<PrefixUsage> {
-        let mut paths: Vec<_> = std::mem::take(&mut self.paths).into_values().collect();
-        paths.sort_by_key(|path| Reverse(path.version_bytes));
-        self.more |= paths.len() > PATHS_MAX;
-        paths.truncate(PATHS_MAX);
-        paths
-    }
-}
-
-struct Counter<'a> {
-    view: &'a View,
-    prefix: &'a [u8],
+/// Iterates over the entries and subtrees of one tree, each of which has a single path.
+struct Parts<'a> {
+    cursor: Cursor<'a>,
+    tree: Tree,
+    prefix_bytes: usize,
     depth: usize,
-    /// The usage of the last consecutive keys with the same path.
-    run: PrefixUsage,
-    start: &'a [u8],
-    usage: UsageByPath,
-    last_long_key: Bytes,
+    /// That of the part at the cursor. `None` at the end.
+    summary: Option<Summary>,
+    /// The length of its path, with which the cursor's key begins.
+    path_bytes: usize,
 }
 
-impl Counter<'_> {
-    /// Counts a version. They must come by key, the newest one first.
-    #[inline]
-    fn count(&mut self, key: &[u8], is_newest: bool, revision: Revision, version: Version) -> Result<()> {
-        if is_newest {
-            let path = parent_path(key, self.prefix.len(), self.depth);
-            if path != self.run.prefix {
-                self.end_run(key);
-                self.run.prefix = Bytes::copy_from_slice(path);
+impl<'a> Parts<'a> {
+    fn new(disk: &'a dyn DurableRead, tree: Tree, prefix: &[u8], depth: usize) -> Result<Self> {
+        // Only records that raise the revision have the empty key.
+        let cursor = Cursor::new(disk, tree, prefix.max(&[0]), prefix_end(prefix).as_deref())?;
+        let mut parts = Self { cursor, tree, prefix_bytes: prefix.len(), depth, summary: None, path_bytes: 0 };
+        parts.advance()?;
+        Ok(parts)
+    }
+
+    /// Returns the usage of the next parts that have the same path.
+    fn take_path(&mut self) -> Result<PrefixUsage> {
+        let (prefix, mut sum) = (Bytes::copy_from_slice(self.path()), Summary::EMPTY);
+        while let Some(summary) = self.summary.filter(|_| self.path() == prefix) {
+            sum.add(&summary);
+            self.advance()?;
+        }
+        let (versions, version_bytes) = (sum.entries, sum.key_bytes + sum.value_bytes);
+        let (keys, bytes) = if self.tree == Tree::Current { (versions, version_bytes) } else { (0, 0) };
+        Ok(PrefixUsage { prefix, keys, bytes, versions, version_bytes })
+    }
+
+    fn path(&self) -> &[u8] {
+        &self.cursor.key()[..self.path_bytes]
+    }
+
+    fn advance(&mut self) -> Result<()> {
+        let (known, depth) = (self.prefix_bytes, self.depth);
+        let item = self.cursor.next(|subtree| match common_path(subtree, known, depth) {
+            Some(path_bytes) => {
+                self.path_bytes = path_bytes;
+                Visit::Take
             }
+            None => Visit::Enter,
+        })?;
+        if let Some(Item::Entry(_)) = item {
+            self.path_bytes = parent_path(self.cursor.key(), known, depth).len();
         }
-        let value_bytes = match self.view.value_bytes(&Found { revision, version, record: None }) {
-            // A sweep deletes the records of compacted versions before their rows in the index.
-            Err(BackendError::Missing(_)) if !is_newest => return Ok(()),
-            bytes => bytes?,
-        };
-        let bytes = (key.len() + value_bytes) as u64;
-        self.run.versions += 1;
-        self.run.version_bytes += bytes;
-        if is_newest && !version.tombstone {
-            self.run.keys += 1;
-            self.run.bytes += bytes;
-        }
+        self.summary = item.map(|item| match item {
+            Item::Entry(entry) => Summary::of(self.cursor.key(), &entry),
+            Item::Subtree(summary) => summary,
+        });
         Ok(())
     }
+}
 
-    fn count_long(&mut self, IndexKey { key, revision }: IndexKey, version: Version) -> Result<()> {
-        if revision > self.view.upper() {
-            return Ok(());
-        }
-        let is_newest = replace(&mut self.last_long_key, key.clone()) != key;
-        self.count(&key, is_newest, revision, version)
-    }
+/// Returns the length of the path that all keys of a subtree have, if its bounds and summary show that.
+fn common_path(subtree: &Subtree<'_>, known: usize, depth: usize) -> Option<usize> {
+    let mut common = Some(subtree.common_prefix()).filter(|common| subtree.is_inside && common.len() >= known)?;
+    let path_bytes = parent_path(&common, known, depth).len();
+    let has_all_slashes = memchr::memchr_iter(b'/', &common).count() as u64 >= subtree.summary.slashes;
+    // Otherwise the path is complete if further slashes would not change it.
+    common.extend(b"//");
+    (has_all_slashes || parent_path(&common, known, depth).len() == path_bytes).then_some(path_bytes)
+}
 
-    fn end_run(&mut self, next_key: &[u8]) {
-        let run = std::mem::take(&mut self.run);
-        if run.versions == 0 {
-            return;
-        }
-        let usage = &mut self.usage;
-        usage.add_to_path(&run);
-        add(&mut usage.total, &run);
-        if usage.paths.len() > 4 * PATHS_MAX {
-            // These paths may get more keys, here or in the other part. So they stay.
-            let open: Vec<_> =
-                usage.paths.extract_if(.., |path, _| next_key.starts_with(path) || self.start.starts_with(path)).collect();
-            usage.paths = usage.take_largest().into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
-        }
-    }
+/// Returns the largest paths, and sets `more` if it drops any.
+fn largest(paths: BTreeMap<Bytes, PrefixUsage>, more: &mut bool) -> Vec<PrefixUsage> {
+    let mut paths: Vec<_> = paths.into_values().collect();
+    paths.sort_by_key(|path| Reverse(path.version_bytes));
+    *more |= paths.len() > PATHS_MAX;
+    paths.truncate(PATHS_MAX);
+    paths
 }
 
 fn add(sum: &mut PrefixUsage, part: &PrefixUsage) {

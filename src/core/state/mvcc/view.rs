@@ -3,38 +3,23 @@
 use std::{borrow::Cow, cell::OnceCell, sync::Arc};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 
 use super::{
     admission::{Admission, Admit, ResultSize},
-    gaps::Gaps,
     kv_list::KvList,
-    record::value_of,
 };
+use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{BackendError, DurableRead, Generation, Result, State, Table, Version, table, unpack_record, unpacked_len},
+    backend::{
+        BackendError, DurableRead, Found, Generation, IndexKey, Result, State, Table,
+        index::{self, Cursor},
+        unpack_record, unpacked_len,
+    },
     revision::Revision,
 };
 
 /// Above this many bytes, [`View::read_records`] reports the size of a result each time it doubles.
 const RECORDS_REPORTED_BYTES: usize = 1024 * 1024;
-
-/// A version of a key.
-#[derive(Clone, Debug)]
-pub struct Found {
-    pub revision: Revision,
-    pub version: Version,
-    /// The record, if it is in memory.
-    pub record: Option<Bytes>,
-}
-
-/// Location of a record that is not a tombstone.
-#[derive(Clone, Debug)]
-pub struct RecordLocation {
-    revision: Revision,
-    /// The record, if it is in memory.
-    record: Option<Bytes>,
-}
 
 /// The records of a result.
 pub(crate) enum Records {
@@ -43,37 +28,18 @@ pub(crate) enum Records {
     Found(Vec<Revision>),
 }
 
-impl Found {
-    /// The location of its record.
-    pub fn location(self) -> RecordLocation {
-        RecordLocation { revision: self.revision, record: self.record }
-    }
-
-    /// Returns the version of a key that does not exist: all numbers are 0.
-    pub fn nothing() -> Self {
-        Self { revision: Revision::default(), version: Version::default(), record: None }
-    }
-}
-
 /// Reads versions at or below its revision. It may keep a read transaction open, so it must not be
 /// kept longer than one synchronous operation.
 pub struct View {
     state: Arc<State>,
     upper: Revision,
     disk: OnceCell<Box<dyn DurableRead>>,
-    /// Ranges without keys at this revision. Only views of the writer have them.
-    gaps: Option<Arc<Mutex<Gaps>>>,
 }
 
 impl View {
     /// Creates a view of all changes up to main revision `main`, inclusive.
     pub fn new(state: Arc<State>, main: i64) -> Self {
-        Self { state, upper: Revision::new(main, u32::MAX), disk: OnceCell::new(), gaps: None }
-    }
-
-    /// Creates a view of the newest revision for the writer. Scans skip `gaps`, and add new ones.
-    pub(super) fn of_writer(state: Arc<State>, main: i64, gaps: Arc<Mutex<Gaps>>) -> Self {
-        Self { gaps: Some(gaps), ..Self::new(state, main) }
+        Self { state, upper: Revision::new(main, u32::MAX), disk: OnceCell::new() }
     }
 
     /// The newest visible revision.
@@ -96,37 +62,42 @@ impl View {
         std::iter::once(&self.state.active).chain(self.state.closed.as_ref())
     }
 
-    pub(super) fn gaps(&self) -> Option<&Mutex<Gaps>> {
-        self.gaps.as_deref()
+    /// Returns the version of `key`, or `None` if the key does not exist.
+    pub fn get(&self, key: &Bytes) -> Result<Option<Found>> {
+        self.get_at(key, self.upper.main)
     }
 
-    pub(super) fn state(&self) -> &State {
-        &self.state
+    /// Like [`Self::get`], at an earlier main revision.
+    pub(crate) fn get_at(&self, key: &Bytes, main: i64) -> Result<Option<Found>> {
+        self.generations()
+            .find_map(|generation| generation.get(key, main))
+            .map_or_else(|| get_on_disk(self.disk()?, key, main), Ok)
     }
 
-    /// Returns the newest version of `key`, which may be a tombstone.
-    pub fn newest(&self, key: &Bytes) -> Result<Option<Found>> {
-        self.newest_at(key, self.upper)
-    }
-
-    /// Returns the newest version of `key` at or below `upper`.
-    pub(crate) fn newest_at(&self, key: &Bytes, upper: Revision) -> Result<Option<Found>> {
-        for generation in self.generations() {
-            if let Some((revision, found)) = generation.newest(key, upper) {
-                return Ok(Some(Found { revision, version: found.version, record: Some(found.record) }));
+    /// Calls `each` with the changes of `range` after revision `flushed`, in no order: with the revision,
+    /// whether it is a delete, and whether the key existed. It stops when `steps_left` is used up.
+    pub(super) fn unflushed_changes(
+        &self,
+        range: &KeyRange,
+        flushed: Revision,
+        steps_left: &mut usize,
+        mut each: impl FnMut(Revision, bool, bool),
+    ) {
+        let (first, end) = (IndexKey::new(range.start().clone(), self.upper), range.end());
+        for layer in self.generations().flat_map(|generation| generation.layers()) {
+            let deleted = layer.delete.iter().flat_map(|delete| delete.keys_in(&first.key, end.as_deref()));
+            let versions = layer.versions.range(&first..).take_while(|entry| range.ends_after(&entry.key().key));
+            let versions = versions.map(|entry| (entry.key().revision, entry.value().version.tombstone, entry.value().existed));
+            for (revision, tombstone, existed) in deleted.map(|(_, at)| (at, true, true)).chain(versions).take(*steps_left) {
+                *steps_left -= 1;
+                if flushed < revision && revision <= self.upper {
+                    each(revision, tombstone, existed);
+                }
             }
         }
-        if table::is_long(key) {
-            // The read transaction must be opened before the long keys are read. Then it still has
-            // the record of the version that is found, even if a sweep deletes it later.
-            self.disk()?;
-            let found = self.state.long.newest(key, upper);
-            return Ok(found.map(|(revision, version)| Found { revision, version, record: None }));
-        }
-        newest_on_disk(self.disk()?, key, upper)
     }
 
-    /// Returns the record of a version that [`Self::newest`] or a scan found.
+    /// Returns the record of a version that [`Self::get`] or a scan found.
     pub fn record(&self, found: &Found) -> Result<Bytes> {
         match &found.record {
             Some(record) => Ok(record.clone()),
@@ -136,11 +107,13 @@ impl View {
 
     /// Like [`Self::record`], but does not copy a plain record from disk.
     pub(crate) fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
-        if let Some(record) = &found.record {
-            return Ok(Cow::Borrowed(record));
-        }
-        match self.stored_record(found.revision, found.version.tombstone)? {
-            Cow::Borrowed(stored) => self.unpack(found.revision, stored),
+        found.record.as_deref().map_or_else(|| self.record_at(found.revision, false), |record| Ok(Cow::Borrowed(record)))
+    }
+
+    /// Returns the record of a revision, wherever it is.
+    pub(super) fn record_at(&self, revision: Revision, tombstone: bool) -> Result<Cow<'_, [u8]>> {
+        match self.stored_record(revision, tombstone)? {
+            Cow::Borrowed(stored) => self.unpack(revision, stored),
             in_memory @ Cow::Owned(_) => Ok(in_memory),
         }
     }
@@ -149,16 +122,7 @@ impl View {
     pub fn record_bytes(&self, found: &Found) -> Result<usize> {
         match &found.record {
             Some(record) => Ok(record.len()),
-            None => Ok(unpacked_len(&self.stored_record(found.revision, found.version.tombstone)?)),
-        }
-    }
-
-    /// Returns the size of a version's value.
-    pub fn value_bytes(&self, found: &Found) -> Result<usize> {
-        match found.version.value_bytes {
-            Some(bytes) => Ok(bytes as usize),
-            None if found.version.tombstone => Ok(0),
-            None => Ok(value_of(&self.record_in_place(found)?, found.revision)?.len()),
+            None => Ok(unpacked_len(&self.stored_record(found.revision, false)?)),
         }
     }
 
@@ -175,17 +139,15 @@ impl View {
         held.map(|record| Cow::Owned(record.to_vec())).ok_or(BackendError::Missing(revision))
     }
 
-    /// Returns the records at these locations, in the same order. `None` if they exceed
+    /// Returns the records of these versions, in the same order. `None` if they exceed
     /// `bytes_max`, or if `admit` refuses their size; nothing is copied then.
     ///
     /// The disk stores records by revision, so they are read in that order. For a large listing
     /// this is several times faster than the order of keys.
-    pub(crate) fn read_records(
-        &self,
-        places: &[RecordLocation],
-        bytes_max: usize,
-        admit: &mut Admit<'_>,
-    ) -> Result<Option<Records>> {
+    pub(crate) fn read_records(&self, places: &[Found], bytes_max: usize, admit: &mut Admit<'_>) -> Result<Option<Records>> {
+        if places.iter().map(|place| place.version.value_bytes as usize).sum::<usize>() > bytes_max {
+            return Ok(None);
+        }
         let disk = self.disk()?;
         let mut order: Vec<(Revision, usize)> = Vec::new();
         let mut records: Vec<&[u8]> = Vec::with_capacity(places.len());
@@ -222,7 +184,7 @@ impl View {
             Admission::Admitted => {
                 let mut list = KvList::with_capacity(framed_bytes);
                 for (place, record) in places.iter().zip(records) {
-                    list.push(&self.unpack(place.revision, record)?);
+                    list.push_stored(disk, place.revision, record)?;
                 }
                 Ok(Some(Records::Copied(list)))
             }
@@ -239,12 +201,13 @@ impl View {
         for (revision, at) in order {
             records[at] = self.stored_record(revision, false)?;
         }
-        let mut list = KvList::default();
+        let framed_bytes = KvList::framed_bytes(records.iter().map(|record| unpacked_len(record)));
+        let mut list = KvList::with_capacity(framed_bytes.min(bytes_max));
         for (revision, record) in revisions.iter().zip(&records) {
             if !list.is_empty() && list.frames().len() + unpacked_len(record) > bytes_max {
                 break;
             }
-            list.push(&self.unpack(*revision, record)?);
+            list.push_stored(self.disk()?, *revision, record)?;
         }
         Ok(list)
     }
@@ -252,12 +215,21 @@ impl View {
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns
     /// `false`.
     pub fn records(&self, from: Revision, mut each: impl FnMut(Revision, bool, &[u8]) -> Result<bool>) -> Result<()> {
+        self.stored_records(from, |revision, tombstone, stored| each(revision, tombstone, &self.unpack(revision, stored)?))
+    }
+
+    /// Like [`Self::records`], but the records may be compressed.
+    pub(super) fn stored_records(
+        &self,
+        from: Revision,
+        mut each: impl FnMut(Revision, bool, &[u8]) -> Result<bool>,
+    ) -> Result<()> {
         let mut next = from;
         for row in self.disk()?.scan(Table::Record, from.record_key(false).as_ref())? {
             let (key, value) = row?;
             let (revision, tombstone) = Revision::from_record_key(key)
                 .ok_or_else(|| BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() })?;
-            if revision > self.upper || !each(revision, tombstone, &self.unpack(revision, value)?)? {
+            if revision > self.upper || !each(revision, tombstone, value)? {
                 return Ok(());
             }
             next = Revision::new(revision.main, revision.sub + 1);
@@ -280,19 +252,12 @@ impl View {
     }
 }
 
-/// Returns the newest version of `key` from the index on disk. Long keys are not in there.
-pub(super) fn newest_on_disk(disk: &dyn DurableRead, key: &[u8], upper: Revision) -> Result<Option<Found>> {
-    let mut from = Vec::with_capacity(key.len() + 16);
-    table::index_key(key, upper, &mut from);
-    let Some((at, value)) = disk.seek(Table::Index, &from)? else { return Ok(None) };
-    if at.len() != from.len() || at[..at.len() - 12] != from[..from.len() - 12] {
-        return Ok(None);
-    }
-    let (_, revision) = table::split_index_key(at).ok_or_else(|| damaged(at))?;
-    let version = Version::decode(value).ok_or_else(|| damaged(at))?;
-    Ok(Some(Found { revision, version, record: None }))
-}
-
-fn damaged(key: &[u8]) -> BackendError {
-    BackendError::Damaged { table: Table::Index.name(), key: key.to_vec() }
+/// Returns the version that `key` has at a main revision, according to the index on disk.
+pub(super) fn get_on_disk(disk: &dyn DurableRead, key: &[u8], main: i64) -> Result<Option<Found>> {
+    let entry = match index::current_entry(disk, key)? {
+        Some(entry) if entry.revision.main <= main => Some(entry),
+        None if index::newest_revision(disk)?.main <= main => None,
+        _ => Cursor::newest_in_history(disk, key, main)?.filter(|entry| entry.is_visible_at(main)),
+    };
+    Ok(entry.map(|entry| Found { revision: entry.revision, version: entry.version, record: None }))
 }

@@ -3,39 +3,36 @@
 use std::{cell::RefCell, sync::Arc};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
-    gaps::Gaps,
-    record::{DeleteEncoder, DeleteRecords, encode_record, key_of},
+    record::{DeleteEncoder, encode_record, key_of, tombstone_of},
     store::MvccStore,
-    view::{Found, View, newest_on_disk},
+    view::{View, get_on_disk},
 };
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{DurableRead, Generation, Result, State, Version, table},
+    backend::{DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version},
     revision::Revision,
 };
+
+/// The delete of a range gets a separate layer if it steps over this many versions.
+const LAYER_STEPS_MIN: usize = 1024;
 
 /// The writer's read transaction on the disk, kept open for a batch of write transactions.
 ///
 /// It belongs to the backend state under which it was opened: data that was flushed later is still
 /// in that state's closed generation. So it is opened again whenever the state has changed. It is
 /// closed at the end of a batch, since it prevents the reuse of disk pages.
-///
-/// It also remembers gaps between keys. If the store is replaced, a new `WriterDisk` is needed.
 #[derive(Default)]
 pub struct WriterDisk {
     open: Option<(Arc<State>, Box<dyn DurableRead>)>,
-    gaps: Arc<Mutex<Gaps>>,
 }
 
 impl WriterDisk {
     /// Closes the read transaction.
     pub fn close(&mut self) {
         self.open = None;
-        self.gaps.lock().trim();
     }
 
     fn for_state(&mut self, state: &Arc<State>) -> Result<&dyn DurableRead> {
@@ -61,8 +58,6 @@ pub struct WriteTxn<'a> {
     reads_only: bool,
     /// Number of changes so far.
     sub: u32,
-    /// Keys created so far, minus keys deleted.
-    added_keys: i64,
     changes: Vec<Change>,
     deletes: DeleteEncoder,
 }
@@ -79,7 +74,6 @@ impl<'a> WriteTxn<'a> {
             before,
             reads_only: false,
             sub: 0,
-            added_keys: 0,
             changes: Vec::new(),
             deletes: DeleteEncoder::default(),
         }
@@ -113,7 +107,7 @@ impl<'a> WriteTxn<'a> {
 
     /// Returns a view that includes the changes so far.
     pub fn view(&self) -> View {
-        View::of_writer(Arc::clone(&self.state), self.revision(), Arc::clone(&self.disk.borrow().gaps))
+        self.view_at(self.revision())
     }
 
     /// Returns a view of the store at `main`, which must be readable.
@@ -129,30 +123,20 @@ impl<'a> WriteTxn<'a> {
     /// Returns the version of `key` at this point, or `None` if it does not exist.
     pub fn get(&self, key: &Bytes) -> Result<Option<Found>> {
         if self.reads_only {
-            return Ok(self.view().newest(key)?.filter(|found| !found.version.tombstone));
+            return self.view().get(key);
         }
         let mut generations = std::iter::once(&self.state.active).chain(self.state.closed.as_ref());
-        if let Some(latest) = generations.find_map(|generation| generation.latest(key)) {
-            let found = Found { revision: latest.revision, version: latest.version, record: Some(latest.record) };
-            return Ok(Some(found).filter(|found| !found.version.tombstone));
+        match generations.find_map(|generation| generation.latest(key)) {
+            Some(latest) => Ok(latest),
+            None => get_on_disk(self.disk.borrow_mut().for_state(&self.state)?, key, i64::MAX),
         }
-        let newest = Revision::new(self.revision(), u32::MAX);
-        let found = if table::is_long(key) {
-            self.view().newest(key)?
-        } else {
-            newest_on_disk(self.disk.borrow_mut().for_state(&self.state)?, key, newest)?
-        };
-        Ok(found.filter(|found| !found.version.tombstone))
     }
 
     /// Puts `key`, whose version at this point is `previous`. Returns the revision of the change.
     pub fn put(&mut self, key: &Bytes, value: &[u8], lease: i64, previous: Option<&Found>) -> Revision {
-        self.disk.get_mut().gaps.lock().remove(key);
         let revision = self.next();
-        assert!(previous.is_none_or(|found| !found.version.tombstone), "a deleted key has no previous version");
-        self.added_keys += i64::from(previous.is_none());
         let (create, version) = previous.map_or((revision.main, 1), |found| (found.version.create, found.version.version + 1));
-        let version = Version { create, version, lease, tombstone: false, value_bytes: Some(value.len() as u32) };
+        let version = Version { create, version, lease, tombstone: false, value_bytes: value.len() as u32 };
         let record = encode_record(key, value, revision, &version);
         let key = key_of(&record, key.len());
         self.changes.push(Change {
@@ -163,18 +147,30 @@ impl<'a> WriteTxn<'a> {
             // transaction has no previous value either time.
             creates: version.create == revision.main,
         });
-        self.state.active.insert(key, revision, version, record);
+        self.state.active.insert(key, revision, OverlayVersion { version, record, existed: previous.is_some() });
         revision
     }
 
     /// Deletes `key`, which must exist.
-    pub fn delete(&mut self, key: &Bytes) -> Revision {
-        let revision = self.next();
-        self.added_keys -= 1;
-        let DeleteRecords { key, tombstone, event } = self.deletes.encode(key, revision.main);
-        self.changes.push(Change { kind: ChangeKind::Delete, key: key.clone(), record: event, creates: false });
-        self.state.active.insert(key, revision, Version::TOMBSTONE, tombstone);
+    pub fn delete(&mut self, key: &[u8]) -> Revision {
+        let revision = self.add_delete(key);
+        self.insert_tombstones(revision);
         revision
+    }
+
+    /// Gives a delete its revision and its event.
+    fn add_delete(&mut self, key: &[u8]) -> Revision {
+        let (key, record) = self.deletes.encode(key, self.main());
+        self.changes.push(Change { kind: ChangeKind::Delete, key, record, creates: false });
+        self.next()
+    }
+
+    /// Adds the deletes from revision `first` on to the generation, one by one.
+    fn insert_tombstones(&self, first: Revision) {
+        for (sub, Change { key, record, .. }) in (first.sub..).zip(&self.changes[first.sub as usize..]) {
+            let tombstone = OverlayVersion { version: Version::TOMBSTONE, record: tombstone_of(record, key), existed: true };
+            self.state.active.insert(key.clone(), Revision::new(first.main, sub), tombstone);
+        }
     }
 
     /// Makes sure that the transaction has a revision, even if it changes no key of a client.
@@ -184,11 +180,10 @@ impl<'a> WriteTxn<'a> {
     pub(crate) fn use_revision(&mut self) -> Result<()> {
         if !self.changed() {
             let key = Bytes::new();
-            // A restore with a raised revision leaves this key behind. It is not counted as a key.
+            // A restore with a raised revision leaves this key behind.
             let previous = self.get(&key)?;
             self.put(&key, &[], 0, previous.as_ref());
             self.delete(&key);
-            self.added_keys = 0;
         }
         Ok(())
     }
@@ -204,23 +199,37 @@ impl<'a> WriteTxn<'a> {
         self.state.active.expect_changes(count);
     }
 
-    /// Calls `each` with the keys of `range` at this point, in order, and their versions. The caller
-    /// must delete all of them next.
-    pub(crate) fn keys_to_delete(
+    /// Deletes the keys of `range` in order, and returns their number. `each` is called with each key and
+    /// its last version.
+    pub(crate) fn delete_range(
         &mut self,
         range: &KeyRange,
-        mut each: impl FnMut(&View, Bytes, Found) -> Result<()>,
-    ) -> Result<()> {
+        mut each: impl FnMut(&View, &Bytes, &Found) -> Result<()>,
+    ) -> Result<usize> {
         let view = self.view();
         if let KeyRange::One(key) = range {
-            return self.get(key)?.map_or(Ok(()), |found| each(&view, key.clone(), found));
+            let Some(found) = self.get(key)? else { return Ok(0) };
+            self.delete(key);
+            return each(&view, key, &found).map(|()| 1);
         }
-        let mut scan = view.scan(range)?;
-        while let Some((key, found)) = scan.next_key(view.upper())? {
-            each(&view, key, found)?;
+        let (first, mut scan) = (Revision::new(self.main(), self.sub), view.scan(range)?);
+        while let Some((key, found)) = scan.next_key()? {
+            let sub = self.add_delete(key).sub;
+            each(&view, &self.changes[sub as usize].key, found)?;
+            if (sub - first.sub) as usize == LAYER_STEPS_MIN {
+                // Growing in steps would touch twice the memory. A count that gives up is only a worse guess.
+                self.changes.reserve(view.count(range, &mut { LAYER_STEPS_MIN })?.max(0) as usize);
+            }
         }
-        self.disk.get_mut().gaps.lock().add(range.start().clone(), range.end().cloned());
-        Ok(())
+        let deleted = &self.changes[first.sub as usize..];
+        if usize::MAX - scan.steps_left() < LAYER_STEPS_MIN {
+            self.insert_tombstones(first);
+        } else {
+            let keys = deleted.iter().map(|change| change.key.clone()).collect();
+            let delete = RangeDelete { start: range.start().clone(), end: range.end(), main: self.revision(), keys, first };
+            self.state.active.delete_range(delete, deleted.iter().map(|change| tombstone_of(&change.record, &change.key)));
+        }
+        Ok(deleted.len())
     }
 
     /// Makes the changes readable. Returns them, or `None` if there were none.
@@ -231,7 +240,7 @@ impl<'a> WriteTxn<'a> {
         let revision = self.main();
         assert_eq!(self.store.current_revision(), self.before, "one write transaction at a time");
         assert_eq!(self.changes.len(), self.sub as usize, "each change has one watch event");
-        self.store.publish_write(revision, self.added_keys);
+        self.store.publish(revision);
         Some(RevisionChanges { revision, changes: self.changes })
     }
 

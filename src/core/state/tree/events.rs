@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::{Action, Event, Node, Reader, Scope, path, records::LastWrite};
+use crate::key_range::KeyRange;
 use crate::mvcc::{View, key_in};
 use quorate_storage::{backend::Result, revision::Revision};
 
@@ -97,7 +98,11 @@ impl EventFilter {
                 paths.extend(key_in(record).filter(|key| matches(key)).map(Bytes::copy_from_slice));
                 Ok(paths.len() <= CHILDREN_MAX)
             })?;
-        } else if matches(&self.path) && view.newest(&self.path)?.is_some_and(|found| found.revision.main == revision) {
+        } else if matches(&self.path)
+            && view
+                .changes(&KeyRange::One(self.path.clone()), revision, usize::MAX)?
+                .is_some_and(|(changes, _)| !changes.is_empty())
+        {
             paths.insert(self.path.clone());
         }
         Ok(paths)

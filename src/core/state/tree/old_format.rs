@@ -47,10 +47,10 @@ pub(crate) fn follow(records: &mut Records, main: i64, changes: &[Change], out: 
 /// Returns the keys that are records.
 pub(crate) fn keys(view: &View) -> Result<Vec<(Bytes, Found)>> {
     let (mut scan, mut keys) = (view.scan(&KeyRange::From(PREFIX.into()))?, Vec::new());
-    while let Some((key, found)) = scan.next_key(view.upper())?
+    while let Some((key, found)) = scan.next_key()?
         && key.starts_with(PREFIX)
     {
-        keys.extend(is_record(&key).then_some((key, found)));
+        keys.extend(is_record(key).then(|| (Bytes::copy_from_slice(key), found.clone())));
     }
     Ok(keys)
 }
@@ -63,7 +63,7 @@ pub(crate) fn converted(view: &View, found: &Found) -> Result<Option<Record>> {
     let record = record_of(&view.record(found)?, found.revision)?;
     let Some(path) = record.name.strip_prefix(EXPIRY) else { return Ok((record.name != LAST_WRITE).then_some(record)) };
     let Ok(Expiry { modified, .. }) = Expiry::decode(&record.value[..]) else { return Ok(None) };
-    let version = |key| view.newest(&key).map(|found| found.filter(|found| !found.version.tombstone));
+    let version = |key| view.get(&key);
     let is_of_file =
         version(Bytes::copy_from_slice(path))?.is_some_and(|file| [file.revision.main, found.revision.main] == [modified; 2]);
     let is_of_directory = version(concat(DIRECTORY, path))?.is_some_and(|directory| directory.version.create == modified);

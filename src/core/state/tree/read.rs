@@ -99,14 +99,14 @@ impl Reader<'_> {
     fn scan_keys(self, directory: &[u8], mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>) -> Result<()> {
         let (start, end) = path::range_below(directory);
         let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end))?;
-        while let Some((key, found)) = scan.next_key(self.view.upper())? {
+        while let Some((key, found)) = scan.next_key()? {
             let slash = (start.len()..key.len()).find(|at| key[*at] == b'/');
-            if !each(key.slice(..slash.unwrap_or(key.len())), slash.is_none().then_some(&found))? {
+            if !each(Bytes::copy_from_slice(&key[..slash.unwrap_or(key.len())]), slash.is_none().then_some(found))? {
                 break;
             }
             if let Some(slash) = slash {
                 let (_, after_contents) = path::range_below(&key[..slash]);
-                scan.skip_to(after_contents)?;
+                scan.skip_to(&after_contents)?;
             }
         }
         Ok(())
@@ -129,7 +129,7 @@ impl Reader<'_> {
     /// Returns the index that created the first node in a directory. `None` if the directory is empty.
     pub(super) fn first_below(self, path: &[u8]) -> Result<Option<i64>> {
         let (start, end) = path::range_below(path);
-        if let Some((_, found)) = self.view.scan(&KeyRange::Between(start, end))?.next_key(self.view.upper())? {
+        if let Some((_, found)) = self.view.scan(&KeyRange::Between(start, end))?.next_key()? {
             return Ok(Some(found.version.create));
         }
         let (start, end) = path::range_below(&path::concat(DIRECTORY, path));
@@ -179,7 +179,7 @@ impl Reader<'_> {
 
     /// Returns the version of a key, if the key exists.
     pub(super) fn key(self, key: &Bytes) -> Result<Option<Found>> {
-        Ok(self.view.newest(key)?.filter(|found| !found.version.tombstone))
+        self.view.get(key)
     }
 
     /// Returns the name of the first record in `[start, end)`, and the index that created it.

@@ -2,14 +2,23 @@
 //!
 //! ```text
 //! plain record        an encoded KeyValue, which never begins with a zero byte
-//! compressed record   0 | number of the dictionary (1) | plain length (4, little-endian) | zstd frame | padding
+//! compressed record   0 | number of the dictionary (1) | plain length (4, little-endian) | zstd frame | padding | trailer
+//! trailer             CRC-32C of the plain record (4, little-endian) | 1
 //! ```
+//!
+//! The trailer lets a hash include the record without decompressing it. Earlier builds neither
+//! write nor read it: their records end with the frame or with zeros.
 //!
 //! Each member compresses independently. Replies, hashes and backups have the plain bytes. A
 //! dictionary is committed with its first record, and is never changed or removed. It contains
 //! pieces of its samples, so a defragmentation replaces all dictionaries: see [`Retraining`].
 
-use std::{borrow::Cow, cell::RefCell, io, sync::OnceLock};
+use std::{
+    borrow::Cow,
+    cell::RefCell,
+    io,
+    sync::{LazyLock, OnceLock},
+};
 
 use zstd::{
     bulk,
@@ -19,7 +28,9 @@ use zstd::{
 use super::{BackendError, Batch, DurableRead, Result, Table};
 
 const HEADER_BYTES: usize = 6;
-const LEVEL: i32 = 1;
+const TRAILER_BYTES: usize = 5;
+/// This level leaves literal bytes as they are. Decoding them would take a third of the time of a read.
+const LEVEL: i32 = -1;
 /// Shorter records stay plain.
 const RECORD_BYTES_MIN: usize = 200;
 /// A compressed record is padded to at least its plain length divided by this number. So the space
@@ -47,17 +58,57 @@ pub fn unpacked_len(stored: &[u8]) -> usize {
 /// # Errors
 /// [`BackendError::Damaged`] if the record or its dictionary is damaged.
 pub fn unpack_record<'a>(disk: &dyn DurableRead, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>> {
-    thread_local!(static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create()));
-    let Some((number, length, padded)) = split_header(stored) else { return Ok(Cow::Borrowed(stored)) };
-    let dictionary = dictionary(disk, number)?;
-    let mut plain = Vec::with_capacity(length.min(stored.len() * RATIO_MAX));
-    let unpacked = find_frame_compressed_size(padded).and_then(|end| {
-        CONTEXT.with_borrow_mut(|context| context.decompress_using_ddict(&mut plain, &padded[..end], dictionary))
-    });
-    if unpacked != Ok(length) {
-        return Err(BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() });
+    if split_header(stored).is_none() {
+        return Ok(Cow::Borrowed(stored));
     }
-    Ok(Cow::Owned(plain))
+    let mut plain = Vec::new();
+    unpack_record_to(disk, key, stored, &mut plain).map(|()| Cow::Owned(plain))
+}
+
+/// Like [`unpack_record`], but appends the plain form to `out`.
+pub fn unpack_record_to(disk: &dyn DurableRead, key: &[u8], stored: &[u8], out: &mut Vec<u8>) -> Result<()> {
+    thread_local!(static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create()));
+    let Some((number, length, padded)) = split_header(stored) else {
+        out.extend_from_slice(stored);
+        return Ok(());
+    };
+    let dictionary = dictionary(disk, number)?;
+    out.reserve(length.min(stored.len() * RATIO_MAX));
+    let (position, mut end) = (out.len() as u64, io::Cursor::new(out));
+    end.set_position(position);
+    let unpacked = find_frame_compressed_size(padded).and_then(|frame| {
+        CONTEXT.with_borrow_mut(|context| context.decompress_using_ddict(&mut end, &padded[..frame], dictionary))
+    });
+    if unpacked == Ok(length) { Ok(()) } else { Err(BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() }) }
+}
+
+/// Continues a CRC-32C with the plain form of a stored record. Fails like [`unpack_record`].
+pub fn append_record_crc(crc: u32, disk: &dyn DurableRead, key: &[u8], stored: &[u8]) -> Result<u32> {
+    if let Some((_, length, padded)) = split_header(stored)
+        && let Some(&[ref own @ .., 1]) =
+            find_frame_compressed_size(padded).ok().and_then(|frame| padded[frame..].last_chunk::<TRAILER_BYTES>())
+    {
+        return Ok(shift_crc(crc, length as u32) ^ u32::from_le_bytes(*own));
+    }
+    Ok(crc32c::crc32c_append(crc, &unpack_record(disk, key, stored)?))
+}
+
+/// Returns what the CRC of some data contributes to the CRC of that data with `bytes` more bytes.
+///
+/// That is its product with x^(8 * bytes). `crc32c::crc32c_combine` would compute that power anew for each call.
+fn shift_crc(crc: u32, bytes: u32) -> u32 {
+    const POLYNOMIAL: u32 = 0x82f6_3b78;
+    /// Multiplies two polynomials. Their highest bit stands for x^0.
+    fn multiply(a: u32, b: u32) -> u32 {
+        (0..32).fold(0, |product, bit| ((product >> 1) ^ ((product & 1) * POLYNOMIAL)) ^ ((a >> bit & 1) * b))
+    }
+    /// The powers for each value of each byte of `bytes`.
+    static POWERS: LazyLock<Vec<Vec<u32>>> = LazyLock::new(|| {
+        let powers = |step: u32| std::iter::successors(Some(1 << 31), |power| Some(multiply(*power, step))).take(257).collect();
+        std::iter::successors(Some(powers(1 << 23)), |lower: &Vec<u32>| Some(powers(lower[256]))).take(4).collect()
+    });
+    let digits = bytes.to_le_bytes().into_iter().zip(&*POWERS).filter(|(digit, _)| *digit > 0);
+    digits.fold(crc, |crc, (digit, powers)| multiply(crc, powers[usize::from(digit)]))
 }
 
 fn split_header(stored: &[u8]) -> Option<(u8, usize, &[u8])> {
@@ -281,7 +332,9 @@ impl Encoder {
         }
         let frame = self.context.compress(record).ok().filter(|frame| is_worth_it(HEADER_BYTES + frame.len(), record.len()))?;
         let mut packed = [&[0, self.number][..], &u32::try_from(record.len()).ok()?.to_le_bytes(), &frame].concat();
-        packed.resize(packed.len().max(record.len().div_ceil(RATIO_MAX)), 0);
+        packed.resize(packed.len().max(record.len().div_ceil(RATIO_MAX) - TRAILER_BYTES), 0);
+        packed.extend(crc32c::crc32c(record).to_le_bytes());
+        packed.push(1);
         Some(packed)
     }
 
@@ -296,6 +349,10 @@ struct CompressingBatch<'a> {
 }
 
 impl Batch for CompressingBatch<'_> {
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        self.batch.get(table, key)
+    }
+
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         self.batch.put(table, key, value)
     }
@@ -358,6 +415,7 @@ mod tests {
         let disk = store.read().unwrap();
         for (key, record) in rows() {
             let stored = disk.get(Table::Record, &key).unwrap().unwrap();
+            assert_eq!(append_record_crc(7, &*disk, &key, stored).unwrap(), crc32c::crc32c_append(7, record));
             assert_eq!((unpacked_len(stored), &*unpack_record(&*disk, &key, stored).unwrap()), (record.len(), &record[..]));
         }
         disk.last(Table::Record).unwrap().unwrap().1.len()
@@ -400,7 +458,7 @@ mod tests {
             stored(&store).len()
         });
         // Without compression they take 9 MB.
-        assert!(sizes.iter().all(|size| *size < 7_600_000), "{sizes:?}");
+        assert!(sizes.iter().all(|size| *size < 7_620_000), "{sizes:?}");
     }
 
     /// Deletes the first records, and returns a copy whose other records were checked.

@@ -130,6 +130,10 @@ struct RecordingBatch<'a> {
 }
 
 impl Batch for RecordingBatch<'_> {
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        self.batch.get(table, key)
+    }
+
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         self.copy.record(table, key, Some(value));
         self.batch.put(table, key, value)

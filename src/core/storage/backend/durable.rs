@@ -42,10 +42,6 @@ pub trait Durable: Send + Sync + 'static {
     fn check_pages(&self) -> Result<()> {
         Ok(())
     }
-    /// Returns the size of [`Table::Index`] in the file, if there is a file.
-    fn index_bytes(&self) -> Result<u64> {
-        Ok(0)
-    }
     /// Returns the number of open read transactions, if they are counted.
     fn open_readers(&self) -> usize {
         0
@@ -61,8 +57,6 @@ pub type Rows<'a> = Box<dyn Iterator<Item = Result<Row<'a>>> + 'a>;
 /// A read transaction: a consistent view of all tables as of one commit.
 pub trait DurableRead: Send {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>>;
-    /// Returns the first row at or after `key`.
-    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>>;
     /// Returns all rows from `from` on.
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>>;
     /// The dictionaries of this store that were prepared for reading.
@@ -87,6 +81,8 @@ pub trait DurableRead: Send {
 
 /// The writes of one commit.
 pub trait Batch {
+    /// Reads a row, as it is after the writes so far.
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>>;
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()>;
     /// Like `put`, for a key that is greater than all others in the table.
     fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()>;

@@ -55,7 +55,8 @@ const READERS_MAX: u32 = 4096;
 const READER_BYTES: u64 = 64;
 
 /// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
-const ADDED_LATER: [Table; 6] = [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota, Table::Tree];
+const ADDED_LATER: [Table; 7] =
+    [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota, Table::Tree, Table::Node];
 
 /// An open LMDB file.
 pub struct Lmdb {
@@ -283,17 +284,6 @@ impl Durable for Lmdb {
         let no_commits = self.environment.env.write_txn().map_err(fault(&self.environment.file.place, "check"))?;
         pages::check_in_use(&self.environment.file.handle.0, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
-    }
-
-    fn index_bytes(&self) -> Result<u64> {
-        let Some(index) = self.environment.file.trees[Table::Index as usize] else { return Ok(0) };
-        let index = self
-            .environment
-            .env
-            .read_txn()
-            .and_then(|txn| index.stat(&txn))
-            .map_err(fault(&self.environment.file.place, "size"))?;
-        Ok(index.leaf_pages as u64 * u64::from(index.page_size))
     }
 
     fn open_readers(&self) -> usize {

@@ -8,6 +8,7 @@
 //!
 //! - [`Durable`] is the disk: LMDB, or memory in tests. It has read transactions and atomic, synced
 //!   commits.
+//! - The [`index`] leads from keys to their versions on disk, and counts them.
 //! - A [`Generation`] holds applied changes in memory. Committing each Raft batch to LMDB would
 //!   limit the write rate, and the Raft log has already made the changes durable.
 //! - From time to time the active generation is closed and replaced by an empty one. The closed one
@@ -22,24 +23,24 @@ mod copy;
 mod dictionaries;
 mod durable;
 mod error;
+pub mod index;
 mod lmdb;
-mod long;
 mod overlay;
 mod pages;
 mod state;
 pub mod table;
 
-pub use compression::{Compressor, unpack_record, unpacked_len};
+pub use compression::{Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len};
 pub use copy::StoreCopy;
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, Result};
+pub use index::Version;
 pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
-pub use long::{LongIndex, Pin};
-pub use overlay::{Generation, IndexKey, OverlayVersion};
+pub use overlay::{Found, Generation, IndexKey, OverlayVersion, RangeDelete};
 pub use pages::{
     is_state_file,
     salvage::{RowLosses, salvage_rows},
 };
 pub use state::{Backend, State};
-pub use table::{Table, Version};
+pub use table::Table;

@@ -1,19 +1,32 @@
 //! A generation: changes that are applied but not on disk yet. It can be read while it is written.
+//!
+//! Its versions are in a list of [`Layer`]s, which usually has only one. A delete of many keys begins
+//! a new layer. Its keys are already sorted, so they need not be inserted one by one. And reads
+//! skip its range in all older layers and on disk, instead of stepping over each deleted key.
 
 use std::{
     cmp::Ordering,
     collections::{BTreeMap, HashMap},
-    sync::atomic::{AtomicUsize, Ordering as Atomic},
+    ops::Bound,
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering as Atomic},
+    },
 };
 
 use bytes::Bytes;
 use crossbeam_skiplist::SkipMap;
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
-use super::{Table, Version};
+use super::{Table, Version, index::KeyVersion};
 use crate::revision::Revision;
 
-/// The position of a version in the index: ordered by key, then from newest to oldest.
+/// Memory of a version besides its record, in bytes.
+const VERSION_BYTES: usize = 260;
+/// A transaction with this many changes turns off a generation's hash table of newest versions.
+const MANY_CHANGES: usize = 10_000;
+
+/// The position of a version in a layer: ordered by key, then from newest to oldest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexKey {
     pub key: Bytes,
@@ -44,6 +57,8 @@ pub struct OverlayVersion {
     pub version: Version,
     /// The encoded `mvccpb.KeyValue`.
     pub record: Bytes,
+    /// Whether the key existed before this change.
+    pub existed: bool,
 }
 
 /// A record in the list that is ordered by revision.
@@ -54,29 +69,62 @@ pub struct RecordRow {
     pub record: Bytes,
 }
 
-/// The newest version of a key in a generation.
+/// A version of a key that exists.
 #[derive(Clone, Debug)]
-pub struct Latest {
+pub struct Found {
     pub revision: Revision,
     pub version: Version,
-    pub record: Bytes,
+    /// The record, if it is in memory.
+    pub record: Option<Bytes>,
+}
+
+/// The delete of all keys in `[start, end)`.
+#[derive(Debug)]
+pub struct RangeDelete {
+    pub start: Bytes,
+    /// `None` is no upper bound.
+    pub end: Option<Bytes>,
+    /// From this main revision on, nothing that is older than the delete exists in the range.
+    pub main: i64,
+    /// The deleted keys in order. Their revisions are `first` and the following ones.
+    pub keys: Vec<Bytes>,
+    pub first: Revision,
+}
+
+impl RangeDelete {
+    /// Whether a read at main revision `main` must ignore the older versions of `key`.
+    pub fn hides(&self, key: &[u8], main: i64) -> bool {
+        self.main <= main && *self.start <= *key && self.end.as_ref().is_none_or(|end| *key < **end)
+    }
+
+    /// Returns the deleted keys in `[start, end)`, with the revisions of their tombstones.
+    pub fn keys_in(&self, start: &[u8], end: Option<&[u8]>) -> impl ExactSizeIterator<Item = (&Bytes, Revision)> {
+        let place = |bound: &[u8]| self.keys.partition_point(|key| **key < *bound);
+        let places = place(start)..end.map_or(self.keys.len(), place);
+        places.map(|at| (&self.keys[at], Revision::new(self.first.main, self.first.sub + at as u32)))
+    }
+}
+
+/// A delete of a range, and the versions that were written after it.
+#[derive(Default)]
+pub struct Layer {
+    /// `None` in the first layer.
+    pub delete: Option<RangeDelete>,
+    pub versions: SkipMap<IndexKey, OverlayVersion>,
+    next: OnceLock<Box<Layer>>,
 }
 
 /// Changed rows of the small tables, meaning all tables but those of records and their index.
 /// `None` is a removed row.
 pub(crate) type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
 
-/// A transaction with this many changes turns off a generation's hash table of newest versions.
-const MANY_CHANGES: usize = 10_000;
-
 /// A generation of changes. Only one thread writes at a time.
 pub struct Generation {
-    index: SkipMap<IndexKey, OverlayVersion>,
+    first: Layer,
     records: RwLock<Vec<RecordRow>>,
     /// The newest version of each key, as a fast lookup for the writer. `None` after a large
-    /// delete, for which filling it would cost more than it saves. The writer then searches
-    /// `index`.
-    latest: Mutex<Option<HashMap<Bytes, Latest>>>,
+    /// delete, for which filling it would cost more than it saves.
+    latest: Mutex<Option<HashMap<Bytes, Option<Found>>>>,
     small: Mutex<SmallRows>,
     bytes: AtomicUsize,
 }
@@ -84,7 +132,7 @@ pub struct Generation {
 impl Default for Generation {
     fn default() -> Self {
         Self {
-            index: SkipMap::new(),
+            first: Layer::default(),
             records: RwLock::default(),
             latest: Mutex::new(Some(HashMap::new())),
             small: Mutex::default(),
@@ -93,8 +141,18 @@ impl Default for Generation {
     }
 }
 
+impl Drop for Generation {
+    /// Drops the layers in a loop. Recursion could overflow the stack.
+    fn drop(&mut self) {
+        let mut next = self.first.next.take();
+        while let Some(mut layer) = next {
+            next = layer.next.take();
+        }
+    }
+}
+
 impl Generation {
-    /// Prepares for this many changes, so that a large delete is fast.
+    /// Prepares for this many changes, so that a large transaction is fast.
     pub fn expect_changes(&self, count: usize) {
         if count >= MANY_CHANGES {
             self.records.write().reserve(count);
@@ -103,15 +161,30 @@ impl Generation {
     }
 
     /// Adds a version. Each revision must be greater than the one before.
-    pub fn insert(&self, key: Bytes, revision: Revision, version: Version, record: Bytes) {
-        self.bytes.fetch_add(record.len() + 260, Atomic::Relaxed);
+    pub fn insert(&self, key: Bytes, revision: Revision, new: OverlayVersion) {
+        let row = RecordRow { revision, tombstone: new.version.tombstone, record: new.record.clone() };
+        self.bytes.fetch_add(row.record.len() + VERSION_BYTES, Atomic::Relaxed);
         if let Some(latest) = &mut *self.latest.lock() {
-            latest.insert(key.clone(), Latest { revision, version, record: record.clone() });
+            latest.insert(key.clone(), new.found_at(revision));
         }
-        self.index.insert(IndexKey { key, revision }, OverlayVersion { version, record: record.clone() });
+        self.last_layer().versions.insert(IndexKey { key, revision }, new);
         let mut records = self.records.write();
         debug_assert!(records.last().is_none_or(|last| last.revision < revision), "revisions ascend");
-        records.push(RecordRow { revision, tombstone: version.tombstone, record });
+        records.push(row);
+    }
+
+    /// Adds the delete of a range, with the record of each key's tombstone.
+    pub fn delete_range(&self, delete: RangeDelete, tombstones: impl ExactSizeIterator<Item = Bytes>) {
+        assert_eq!(delete.keys.len(), tombstones.len(), "each deleted key has a tombstone");
+        *self.latest.lock() = None;
+        let mut bytes = 0;
+        self.records.write().extend(delete.keys_in(&[], None).zip(tombstones).map(|((_, revision), record)| {
+            bytes += record.len() + VERSION_BYTES;
+            RecordRow { revision, tombstone: true, record }
+        }));
+        self.bytes.fetch_add(bytes, Atomic::Relaxed);
+        let added = self.last_layer().next.set(Box::new(Layer { delete: Some(delete), ..Layer::default() }));
+        assert!(added.is_ok(), "only one thread writes");
     }
 
     /// Removes rows of a small table.
@@ -130,27 +203,46 @@ impl Generation {
         self.small.lock().insert((table, key.into()), None);
     }
 
-    /// All versions, ordered by key, then from newest to oldest.
-    pub fn index(&self) -> &SkipMap<IndexKey, OverlayVersion> {
-        &self.index
+    /// The layers, oldest first.
+    pub fn layers(&self) -> impl Iterator<Item = &Layer> {
+        std::iter::successors(Some(&self.first), |layer| layer.next.get().map(Box::as_ref))
     }
 
-    /// Returns the newest version of `key`, for the writer.
-    pub fn latest(&self, key: &Bytes) -> Option<Latest> {
-        if let Some(latest) = &*self.latest.lock() {
-            return latest.get(key).cloned();
-        }
-        let (revision, OverlayVersion { version, record }) = self.newest(key, Revision::new(i64::MAX, u32::MAX))?;
-        Some(Latest { revision, version, record })
+    fn last_layer(&self) -> &Layer {
+        self.layers().last().unwrap_or(&self.first)
     }
 
-    /// Returns the newest version of `key` at or below `revision`.
-    pub fn newest(&self, key: &Bytes, revision: Revision) -> Option<(Revision, OverlayVersion)> {
-        if self.index.is_empty() {
-            return None;
+    /// Returns all versions, sorted by key and then by revision.
+    pub fn sorted_versions(&self) -> Vec<KeyVersion<Bytes>> {
+        let mut all = Vec::with_capacity(self.len());
+        for layer in self.layers() {
+            let deleted = layer.delete.iter().flat_map(|delete| delete.keys_in(&[], None));
+            all.extend(deleted.map(|(key, revision)| (key.clone(), revision, Version::TOMBSTONE)));
+            let first = all.len();
+            all.extend(layer.versions.iter().map(|entry| (entry.key().key.clone(), entry.key().revision, entry.value().version)));
+            all[first..].chunk_by_mut(|a, b| a.0 == b.0).for_each(<[_]>::reverse);
         }
-        let entry = self.index.lower_bound(std::ops::Bound::Included(&IndexKey::new(key.clone(), revision)))?;
-        (entry.key().key == *key).then(|| (entry.key().revision, entry.value().clone()))
+        if self.first.next.get().is_some() {
+            all.sort_by(|a, b| a.0.cmp(&b.0));
+        }
+        all
+    }
+
+    /// Like [`Self::get`] at the newest revision, for the writer.
+    pub fn latest(&self, key: &Bytes) -> Option<Option<Found>> {
+        self.latest.lock().as_ref().map_or_else(|| self.get(key, i64::MAX), |latest| latest.get(key).cloned())
+    }
+
+    /// Returns the version that `key` has at a main revision. `Some(None)` if it is deleted, and `None`
+    /// if this generation has not changed it up to there.
+    pub fn get(&self, key: &Bytes, main: i64) -> Option<Option<Found>> {
+        let in_layer = |layer: &Layer| {
+            let wanted = (!layer.versions.is_empty()).then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
+            let entry = wanted.and_then(|wanted| layer.versions.lower_bound(Bound::Included(&wanted)));
+            let changed = entry.filter(|entry| entry.key().key == *key).map(|entry| entry.value().found_at(entry.key().revision));
+            changed.or_else(|| layer.delete.as_ref().is_some_and(|delete| delete.hides(key, main)).then_some(None))
+        };
+        self.layers().filter_map(in_layer).last()
     }
 
     /// All records in the order of revisions. Release the guard soon, because it blocks the writer.
@@ -194,23 +286,31 @@ impl Generation {
     }
 }
 
+impl OverlayVersion {
+    /// Returns this version with its revision, or `None` if it is a tombstone.
+    pub fn found_at(&self, revision: Revision) -> Option<Found> {
+        (!self.version.tombstone).then(|| Found { revision, version: self.version, record: Some(self.record.clone()) })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn put(generation: &Generation, main: i64) {
+        let version = Version { create: 2, version: main, ..Version::default() };
+        generation.insert("k".into(), Revision::new(main, 0), OverlayVersion { version, record: Bytes::new(), existed: true });
+    }
+
     #[test]
     fn latest_version_is_found_after_many_changes() {
         let generation = Generation::default();
-        let insert = |main| {
-            let version = Version { create: 2, version: main, ..Version::default() };
-            generation.insert("k".into(), Revision::new(main, 0), version, Bytes::new());
-        };
-        let latest = || generation.latest(&"k".into()).map(|latest| latest.revision.main);
-        insert(2);
+        let latest = || generation.latest(&"k".into()).flatten().map(|latest| latest.revision.main);
+        put(&generation, 2);
         assert_eq!(latest(), Some(2));
         generation.expect_changes(MANY_CHANGES);
         assert_eq!(latest(), Some(2));
-        insert(3);
+        put(&generation, 3);
         assert_eq!(latest(), Some(3));
         assert!(generation.latest(&"j".into()).is_none() && generation.latest(&"l".into()).is_none());
     }
@@ -218,13 +318,13 @@ mod tests {
     #[test]
     fn newest_version_at_or_below_a_revision_is_found() {
         let generation = Generation::default();
-        for main in [2, 5, 9] {
-            let version = Version { create: 2, version: main, ..Version::default() };
-            generation.insert("k".into(), Revision::new(main, 0), version, Bytes::new());
-        }
-        let at = |main| generation.newest(&"k".into(), Revision::new(main, u32::MAX)).map(|(r, _)| r.main);
-        assert_eq!((at(1), at(2), at(4), at(8), at(100)), (None, Some(2), Some(2), Some(5), Some(9)));
-        assert!(generation.newest(&"j".into(), Revision::new(9, 0)).is_none());
-        assert!(generation.newest(&"ka".into(), Revision::new(9, 0)).is_none());
+        put(&generation, 2);
+        put(&generation, 5);
+        let delete = RangeDelete { start: "k".into(), end: None, main: 7, keys: vec!["k".into()], first: Revision::new(7, 0) };
+        generation.delete_range(delete, [Bytes::new()].into_iter());
+        put(&generation, 9);
+        let at = |main| generation.get(&"k".into(), main).map(|found| found.map(|found| found.revision.main));
+        assert_eq!([1, 2, 6, 7, 100].map(at), [None, Some(Some(2)), Some(Some(5)), Some(None), Some(Some(9))]);
+        assert!(generation.get(&"j".into(), 9).is_none());
     }
 }

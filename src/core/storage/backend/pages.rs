@@ -118,8 +118,10 @@ pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
 }
 
 /// Checks that `page` is the first of enough overflow pages to hold a value of `length` bytes.
-pub(super) fn check_large_value(page: &[u8], length: usize) -> Result<()> {
-    if short(page, 10) != usize::from(OVERFLOW) || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page.len()) as u64 {
+pub(super) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -> Result<()> {
+    /// The flag of a page that the open write transaction has changed.
+    const DIRTY: u16 = 0x10;
+    if short(page, 10) as u16 & !DIRTY != OVERFLOW || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page_bytes) as u64 {
         return damage(format!("page {} does not begin a value of {length} bytes", number(&page[..8])));
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::{Condvar, Mutex};
 
-use super::{Durable, Generation, LongIndex, Result};
+use super::{Durable, Generation, Result, index};
 
 /// The generations and the disk at one moment. A reader merges them, newest first.
 #[derive(Clone)]
@@ -14,8 +14,6 @@ pub struct State {
     pub active: Arc<Generation>,
     /// Closed, and being written to disk.
     pub closed: Option<Arc<Generation>>,
-    /// The index of keys that are too long for LMDB.
-    pub long: Arc<LongIndex>,
     pub durable: Arc<dyn Durable>,
 }
 
@@ -29,10 +27,10 @@ pub struct Backend {
 }
 
 impl Backend {
-    /// Creates a backend on top of `durable` and loads the index of long keys.
+    /// Creates a backend on top of `durable`. The index of an earlier build is converted first.
     pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
-        let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
-        let state = State { active: Arc::default(), closed: None, long, durable };
+        index::convert(&*durable)?;
+        let state = State { active: Arc::default(), closed: None, durable };
         Ok(Self { state: ArcSwap::from_pointee(state), change: Mutex::new(()), flushed: Condvar::new() })
     }
 
@@ -82,17 +80,14 @@ impl Backend {
     }
 
     /// Replaces the whole content by that of another disk file, for example a received snapshot.
-    /// Active readers keep the old one. If the new file cannot be read, nothing changes.
+    /// Active readers keep the old one.
     ///
-    /// `before` is called when no error can occur any more, and before a reader can see the new
-    /// content.
-    pub fn replace(&self, durable: Arc<dyn Durable>, before: impl FnOnce()) -> Result<()> {
-        let long = Arc::new(LongIndex::load(durable.read()?.as_ref())?);
+    /// `before` is called before a reader can see the new content.
+    pub fn replace(&self, durable: Arc<dyn Durable>, before: impl FnOnce()) {
         let _change = self.change.lock();
         before();
-        self.state.store(Arc::new(State { active: Arc::default(), closed: None, long, durable }));
+        self.state.store(Arc::new(State { active: Arc::default(), closed: None, durable }));
         self.flushed.notify_all();
-        Ok(())
     }
 
     /// Replaces the disk file by a copy with the same rows, after a defragmentation.

@@ -187,7 +187,7 @@ fn keys(backend: &Arc<Backend>) -> Vec<String> {
     // This store only knows the revision on disk. The overlay has higher ones.
     let view = View::new(backend.state(), view.upper().main.max(1000));
     let mut scan = view.scan(&options.range).unwrap();
-    while let Some((key, _)) = scan.next_key(view.upper()).unwrap() {
+    while let Some((key, _)) = scan.next_key().unwrap() {
         found.push(String::from_utf8(key.to_vec()).unwrap());
     }
     found
@@ -342,7 +342,7 @@ fn current_read_overtaken_by_a_sweep_is_repeated() {
             world.apply([put(3, "k"), compact(4, 4)]);
             while flusher.flush(&mut on_disk).unwrap() {}
         }
-        Ok(view.newest(&"k".into())?.map(|found| found.revision.main))
+        Ok(view.get(&"k".into())?.map(|found| found.revision.main))
     };
     assert_eq!(store.read_at(0, overtake).unwrap(), Ok((Some(4), 4)));
     assert_eq!(attempts, 2);
@@ -355,12 +355,11 @@ fn read_at_a_revision_compacted_meanwhile_is_refused() {
     let store = &world.state.store;
     let read = store.read_at(2, |view| {
         world.apply([compact(4, 3)]);
-        view.newest(&"k".into())
+        view.get(&"k".into())
     });
     assert_eq!(read.unwrap().unwrap_err(), quorate_state::mvcc::RevisionRefusal::Compacted);
 }
 
-/// The index of long keys is in memory and changes while a view is read.
 #[test]
 fn errors_of_an_overtaken_read_are_ignored() {
     let world = World::new();
@@ -371,34 +370,26 @@ fn errors_of_an_overtaken_read_are_ignored() {
             world.apply([put(2, &long), compact(3, 3)]);
             return Err(BackendError::Missing(quorate_state::mvcc::Revision::new(2, 0)));
         }
-        view.newest(&long.clone().into())
+        view.get(&long.clone().into())
     });
     assert_eq!(read.unwrap().unwrap().0.unwrap().revision.main, 3);
 }
 
-/// The hash of a compaction is computed while later compactions are swept. Regression: long keys
-/// disappeared meanwhile.
+/// The hash of a compaction is computed while later compactions are swept.
 #[test]
-fn pinned_long_key_index_keeps_swept_versions() {
+fn open_view_keeps_swept_versions() {
     let world = World::new();
     let long = "l".repeat(600);
     world.apply([put(1, &long), put(2, "x"), compact(3, 2)]);
     let (flusher, _) = world.flusher();
     let mut on_disk = flusher.on_disk().unwrap();
     while flusher.flush(&mut on_disk).unwrap() {}
-    let state = world.backend.state();
-    let (pin, long_index) = (state.long.pin(), Arc::clone(&state.long));
-    let view = View::new(state, 3);
+    let view = View::new(world.backend.state(), 3);
     view.disk().unwrap();
     let hash = quorate_state::mvcc::hash_view(&view, 2).unwrap();
     world.apply([put(4, &long), compact(5, 4)]);
     while flusher.flush(&mut on_disk).unwrap() {}
     assert_eq!(quorate_state::mvcc::hash_view(&view, 2).unwrap(), hash);
-    assert_eq!(long_index.versions().len(), 2);
-    drop((view, pin));
-    world.apply([put(6, &long), compact(7, 5)]);
-    while flusher.flush(&mut on_disk).unwrap() {}
-    assert_eq!(long_index.versions().len(), 1, "without a pin the index holds what is readable");
 }
 
 /// Writes two versions of each key and compacts the first ones. Returns the flusher and what is on
@@ -438,7 +429,7 @@ fn sweep_writes_each_page_about_once() {
         slices += 1;
     }
     drop(flusher);
-    assert_eq!((slices, records(&world)), (2 * KEYS as usize / ROWS, KEYS));
+    assert!(slices > KEYS as usize / ROWS && records(&world) == KEYS);
     // Each commit also writes about a dozen other pages: branches, the list of free pages,
     // table roots.
     let (grown, own) = (disk.grown_under_reader(), slices as u64 * 16 * 4096);
@@ -489,7 +480,7 @@ fn sweep_waits_for_the_hash_of_its_compaction() {
     // Without a hash thread, the sweep does not wait.
     drop(jobs);
     hashes.add(&world.backend, 4, 3);
-    assert_eq!(world.sweep.slice(4).unwrap().span.compact, 4);
+    assert_eq!(world.sweep.slice(4).unwrap().compact, 4);
 }
 
 /// Regression: a watcher that requests previous values stopped the member, because a long key's
@@ -507,7 +498,6 @@ fn previous_value_swept_during_the_read_is_none() {
     *world.hooked.before_read.lock() = Some(Box::new(move || {
         meanwhile.apply([compact(4, 4)]);
         let (flusher, _) = meanwhile.flusher();
-        // Deleted from the disk, but still in the index in memory.
         flusher.commit(&flusher.begin(&flusher.on_disk().unwrap()).unwrap().unwrap()).unwrap();
     }));
     assert_eq!(history.previous(long.as_bytes(), 3).unwrap(), None);

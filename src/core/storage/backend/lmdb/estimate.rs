@@ -1,6 +1,9 @@
 //! Estimates the size of a state file without writing it.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::{
+    collections::HashMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
 use super::super::{Batch, Durable, DurableRead, Result, Sizes, Table, pages};
 
@@ -30,7 +33,10 @@ impl Durable for SizeEstimate {
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        fill(&mut &*self)
+        let mut batch = EstimateBatch { estimate: self, nodes: HashMap::new() };
+        fill(&mut batch)?;
+        batch.nodes.iter().for_each(|(id, node)| self.add(id, node, 50));
+        Ok(())
     }
 
     fn sizes(&self) -> Result<Sizes> {
@@ -38,20 +44,34 @@ impl Durable for SizeEstimate {
     }
 }
 
-impl Batch for &SizeEstimate {
+/// Each commit begins with an empty index, so it counts the nodes for its own keys.
+struct EstimateBatch<'a> {
+    estimate: &'a SizeEstimate,
+    nodes: HashMap<Vec<u8>, Vec<u8>>,
+}
+
+impl Batch for EstimateBatch<'_> {
+    fn get(&mut self, _: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        Ok(self.nodes.get(key).map(Vec::as_slice))
+    }
+
     /// Rows in any order leave pages half full.
-    fn put(&mut self, _: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.add(key, value, 50);
+    fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        match table {
+            Table::Node => drop(self.nodes.insert(key.to_vec(), value.to_vec())),
+            _ => self.estimate.add(key, value, 50),
+        }
         Ok(())
     }
 
     /// Appended rows fill a page until the next one does not fit, which is two thirds at worst.
     fn append(&mut self, _: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.add(key, value, 66);
+        self.estimate.add(key, value, 66);
         Ok(())
     }
 
-    fn delete(&mut self, _: Table, _: &[u8]) -> Result<()> {
+    fn delete(&mut self, _: Table, key: &[u8]) -> Result<()> {
+        self.nodes.remove(key);
         Ok(())
     }
 }

@@ -73,7 +73,7 @@ impl OpenFile {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
             bytes += match table {
                 // The records are counted above. etcd has the rest in memory, or not at all.
-                Table::Record | Table::Index | Table::Long | Table::Attach | Table::Dictionary | Table::Token => 0,
+                Table::Record | Table::Node | Table::Index | Table::Long | Table::Attach | Table::Dictionary | Table::Token => 0,
                 Table::Lease => size.entries as u64 * LEASE_BYTES,
                 _ => ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64,
             };

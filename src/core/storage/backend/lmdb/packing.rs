@@ -151,7 +151,7 @@ mod tests {
             for from in [0, round * 3, round * 8, u64::MAX].map(key) {
                 let [found, expected] = [&found, &*expected].map(|disk: &dyn DurableRead| {
                     let rows: Vec<_> = disk.scan(Table::Record, &from).unwrap().map(Result::unwrap).collect();
-                    (disk.get(Table::Record, &from).unwrap(), disk.seek(Table::Record, &from).unwrap(), rows)
+                    (disk.get(Table::Record, &from).unwrap(), rows)
                 });
                 assert!(found == expected, "round {round}, from {from:?}");
             }

@@ -77,15 +77,6 @@ impl DurableRead for LmdbRead {
         Ok(None)
     }
 
-    fn seek(&self, table: Table, key: &[u8]) -> Result<Option<Row<'_>>> {
-        for tree in self.file.trees_of(&self.txn, table)?.into_iter().flatten() {
-            if let Some(row) = self.scan_tree(table, tree, key)?.first {
-                return Ok(Some(row));
-            }
-        }
-        Ok(None)
-    }
-
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         Ok(match self.file.trees_of(&self.txn, table)? {
             [Some(front), Some(back)] => Box::new(self.scan_tree(table, front, from)?.chain(self.scan_tree(table, back, from)?)),
@@ -112,9 +103,15 @@ impl DurableRead for LmdbRead {
 
 impl OpenFile {
     /// Checks the length of a large value. Reading beyond the file would kill the process.
-    fn check_length(&self, stored: &[u8]) -> Result<()> {
-        let page = (stored.len() > self.page_bytes).then(|| self.page_of(stored)).flatten();
-        page.map_or(Ok(()), |page| pages::check_large_value(page, stored.len())).map_err(|error| page_error(error, &self.place))
+    pub(super) fn check_length(&self, stored: &[u8]) -> Result<()> {
+        if stored.len() <= self.page_bytes {
+            return Ok(());
+        }
+        let start = ptr::with_exposed_provenance(stored.as_ptr().addr() - pages::PAGE_HEAD);
+        // SAFETY: each value of LMDB lies in a page, behind that page's header.
+        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
+        let head = unsafe { std::slice::from_raw_parts(start, pages::PAGE_HEAD) };
+        pages::check_large_value(head, self.page_bytes, stored.len()).map_err(|error| page_error(error, &self.place))
     }
 
     /// Returns the page in which a key or value of a read transaction begins. `None` for a file from

@@ -65,9 +65,9 @@ fn check(lmdb: &Lmdb, path: &Path) -> Result<()> {
         let rows = disk.scan(table, &[])?.collect::<Result<Vec<_>>>()?;
         assert!(rows.is_sorted_by(|before, after| before.0 < after.0) && disk.last(table)? == rows.last().copied());
         for &(key, value) in rows.iter().step_by(20) {
-            assert!(disk.seek(table, key)? == Some((key, value)) && disk.get(table, key)? == Some(value));
+            assert!(disk.scan(table, key)?.next().transpose()? == Some((key, value)) && disk.get(table, key)? == Some(value));
             // This search ends between two rows.
-            disk.seek(table, &[key, &[0]].concat())?;
+            disk.scan(table, &[key, &[0]].concat())?.next().transpose()?;
         }
     }
     Ok(())

@@ -7,7 +7,7 @@ use super::{
     environment::{OpenFile, Tree, fault},
     etcd_size::{etcd_record_bytes, row_bytes},
     records::RecordTrees,
-    rows::checksum,
+    rows::{checked, checksum},
 };
 
 pub(crate) struct LmdbBatch<'a, 't> {
@@ -66,6 +66,11 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 }
 
 impl Batch for LmdbBatch<'_, '_> {
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        let stored = self.tree(table, key).get(self.txn, key).map_err(fault(&self.file.place, "read"))?;
+        stored.map(|stored| self.file.check_length(stored).and_then(|()| checked(table, key, stored))).transpose()
+    }
+
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         self.subtract(table, key)?;
         self.write(self.tree(table, key), table, key, value, PutFlags::empty())

@@ -1,0 +1,81 @@
+//! Counts keys without reading them.
+//!
+//! The summaries of the index give the number of keys on disk. A count reads only the nodes at both
+//! ends of its range, and those in which keys were created or deleted after its revision. Then it
+//! adds the changes that are still in memory.
+
+use bytes::Bytes;
+
+use super::view::View;
+use crate::key_range::KeyRange;
+use quorate_storage::backend::{
+    Result,
+    index::{self, Cursor, Item, Subtree, Tree, Visit},
+};
+
+/// Reading a node of the index counts as this many steps of a scan.
+pub(super) const STEPS_PER_NODE: usize = 32;
+
+impl View {
+    /// Returns the number of keys in `range`, and subtracts the work from `steps_left`. If that
+    /// reaches 0, the result is wrong.
+    pub fn count(&self, range: &KeyRange, steps_left: &mut usize) -> Result<i64> {
+        let (disk, main, end) = (self.disk()?, self.upper().main, range.end());
+        let flushed = index::newest_revision(disk)?;
+        let mut count = 0;
+        for tree in [Tree::Current].into_iter().chain((main < flushed.main).then_some(Tree::History)) {
+            let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
+            let mut choose = |subtree: &Subtree<'_>| {
+                let is_settled = subtree.summary.settled <= main;
+                if main < subtree.summary.oldest || is_settled && tree == Tree::History || *steps_left == 0 {
+                    return Visit::Skip;
+                }
+                if is_settled && subtree.is_inside {
+                    return Visit::Take;
+                }
+                *steps_left = steps_left.saturating_sub(STEPS_PER_NODE);
+                Visit::Enter
+            };
+            while let Some(item) = cursor.next(&mut choose)? {
+                count += match item {
+                    Item::Entry(entry) => entry.counts_at(main).into(),
+                    Item::Subtree(summary) => summary.entries.cast_signed(),
+                };
+            }
+        }
+        self.unflushed_changes(range, flushed, steps_left, |_, tombstone, existed| {
+            count += i64::from(!tombstone) - i64::from(existed);
+        });
+        Ok(count)
+    }
+
+    /// Returns a short end of `range` that has at least its last `keys` keys.
+    pub(super) fn end_of_range(&self, range: &KeyRange, keys: usize, steps_left: &mut usize) -> Result<KeyRange> {
+        let end = range.end();
+        let on_disk = self.skip_current(range.start(), end.as_deref(), u64::MAX)?.0;
+        // Some of the last keys on disk may be deleted by now, or may not exist at the view's revision.
+        let mut taken = keys as u64;
+        while taken < on_disk && *steps_left > 0 {
+            let part = range.starting_at(self.skip_current(range.start(), end.as_deref(), on_disk - taken)?.1);
+            if self.count(&part, steps_left)? >= keys as i64 {
+                return Ok(part);
+            }
+            taken *= 4;
+        }
+        Ok(range.clone())
+    }
+
+    /// Skips up to `entries` entries of the current tree. Returns their number, and the key after them.
+    fn skip_current(&self, start: &[u8], end: Option<&[u8]>, entries: u64) -> Result<(u64, Bytes)> {
+        let (mut cursor, mut skipped) = (Cursor::new(self.disk()?, Tree::Current, start, end)?, 0);
+        let fits = |subtree: &Subtree<'_>, left| subtree.is_inside && subtree.summary.entries <= left;
+        while let Some(item) = cursor.next(|subtree| if fits(subtree, entries - skipped) { Visit::Take } else { Visit::Enter })? {
+            skipped += match item {
+                Item::Subtree(summary) => summary.entries,
+                Item::Entry(_) if skipped == entries => break,
+                Item::Entry(_) => 1,
+            };
+        }
+        Ok((skipped, Bytes::copy_from_slice(cursor.key())))
+    }
+}

@@ -1,0 +1,40 @@
+//! The index: leads from a key to its versions, and knows how many keys each range has.
+//!
+//! It consists of two B+ trees, whose nodes are the rows of [`Table::Node`](super::Table::Node):
+//!
+//! - [`Tree::Current`] has the newest version of each existing key. Reads of the present need only this.
+//! - [`Tree::History`] has replaced versions and tombstones, until a sweep removes them.
+//!
+//! ```text
+//!                 branch   | ""  id 7, summary | "/pods/m"  id 9, summary |
+//!                               │                           │
+//!   leaf 7  | /nodes/a | /nodes/b | /pods/a |     leaf 9  | /pods/mysql | /pods/nginx |
+//! ```
+//!
+//! A branch has a [`Summary`] of each child: how many entries are below it, their size, and which
+//! revisions they cover. So a [`Cursor`] can count a subtree, or skip it, without reading it. Each
+//! [`Entry`] knows until when it was the newest version, so it can be judged without its neighbours.
+//!
+//! A node fills about one page, and its keys share their prefixes. Keys may have any length. LMDB
+//! supplies the transactions: a changed node is written again under the same id.
+//!
+//! | file | content |
+//! |---|---|
+//! | `entry` | entries and summaries, and their bytes |
+//! | `node` | the bytes of a node |
+//! | `read` | lookups, cursors, and the check of all summaries |
+//! | `write` | changes of the trees |
+//! | `flat` | the index with one row for each version, as snapshots and the files of earlier builds have it |
+
+mod entry;
+mod flat;
+mod node;
+mod read;
+#[cfg(test)]
+mod tests;
+mod write;
+
+pub use entry::{Entry, Summary, Tree, Version};
+pub use flat::{FlatImport, FlatVersions, convert, flat_row, flatten_leaves, is_flat};
+pub use read::{Cursor, Item, Subtree, Visit, check_from, current_entry, newest_revision};
+pub use write::{KeyVersion, add_versions, remove_history};

@@ -1,0 +1,268 @@
+//! The bytes of the rows in [`Table::Node`]. A row's key is its id, as a big-endian u64.
+//!
+//! ```text
+//! header   next id(8) main(8) sub(4) is complete(1)      has id 0; see `Header`
+//! node     tree(1) level(1) pair*                        level 0 is a leaf
+//! pair     shared, suffix length, value length, suffix, value
+//! ```
+//!
+//! The lengths are varints. A key consists of the first `shared` bytes of the key before it, and
+//! the suffix. `shared` is always as large as possible.
+//!
+//! The values of a leaf are entries. Those of a branch are children. A child has the keys from its
+//! own key up to that of the next child.
+
+use bytes::Buf;
+use prost::encoding::encode_varint;
+
+use super::{
+    super::{BackendError, Result, Table},
+    entry::{Entry, REVISION_BYTES, Summary, Tree, unescape},
+};
+use crate::revision::Revision;
+
+/// A node of this size fills a page of 4 KiB, together with LMDB's header and the row's checksum.
+pub(super) const NODE_BYTES: usize = 4096 - 16 - 4;
+pub(super) const HEADER_ID: u64 = 0;
+/// Bytes of a node before its first pair.
+const HEAD_BYTES: usize = 2;
+
+/// A new value for a key, or `None` to remove it.
+pub(super) type Change<'a> = (&'a [u8], Option<&'a [u8]>);
+
+/// The first row. The table is either empty, or has this row and both roots.
+#[derive(Clone, Copy)]
+pub(super) struct Header {
+    /// The id of the next new node. Ids are not reused.
+    pub next_id: u64,
+    /// The index has all changes up to this revision, and none after it.
+    pub newest: Revision,
+    /// `false` until all [flat](super::flat) rows are converted.
+    pub is_complete: bool,
+}
+
+impl Header {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let Self { next_id, newest, is_complete } = *self;
+        [&next_id.to_le_bytes()[..], &newest.main.to_le_bytes(), &newest.sub.to_le_bytes(), &[is_complete.into()]].concat()
+    }
+
+    pub(super) fn decode(mut row: &[u8]) -> Result<Self> {
+        if row.len() != 21 {
+            return Err(damaged(HEADER_ID));
+        }
+        let (next_id, newest) = (row.get_u64_le(), Revision::new(row.get_i64_le(), row.get_u32_le()));
+        Ok(Self { next_id, newest, is_complete: row.get_u8() != 0 })
+    }
+}
+
+/// A position in a node. Its functions return `None` if the bytes are invalid.
+pub(super) struct Reader<'a> {
+    pub tree: Tree,
+    pub level: u8,
+    pub key: Vec<u8>,
+    /// `None` after the last pair.
+    pub value: Option<&'a [u8]>,
+    /// Whether this pair of a history leaf is another version of the key before it.
+    pub repeats_key: bool,
+    /// The pairs after this one.
+    rest: &'a [u8],
+}
+
+/// The pairs that [`Reader::seek`] has passed.
+pub(super) struct Passed<'a> {
+    /// All but the first, as they are stored.
+    bytes: &'a [u8],
+    /// The number of bytes that the last one's key shares with the wanted key.
+    shared: usize,
+    /// The value of the last one.
+    pub value: &'a [u8],
+}
+
+impl<'a> Reader<'a> {
+    /// Returns the position of the first pair.
+    pub(super) fn new(node: &'a [u8]) -> Option<Self> {
+        let (&[tree, level], rest) = node.split_first_chunk()?;
+        let tree = [Tree::Current, Tree::History].into_iter().find(|known| *known as u8 == tree)?;
+        let mut reader = Self { tree, level, key: Vec::with_capacity(128), value: None, repeats_key: false, rest };
+        reader.advance()?;
+        Some(reader)
+    }
+
+    /// Moves to the next pair.
+    #[inline]
+    pub(super) fn advance(&mut self) -> Option<()> {
+        self.value = None;
+        if !self.rest.is_empty() {
+            let (shared, suffix, value) = take_pair(&mut self.rest).filter(|(shared, ..)| *shared <= self.key.len())?;
+            self.repeats_key = self.tree == Tree::History && shared + REVISION_BYTES >= self.key.len().max(REVISION_BYTES + 1);
+            self.key.truncate(shared);
+            self.key.extend_from_slice(suffix);
+            self.value = Some(value);
+        }
+        Some(())
+    }
+
+    /// Whether there is a pair here, and its key is less than `key`.
+    pub(super) fn is_before(&self, key: &[u8]) -> bool {
+        self.value.is_some() && *self.key < *key
+    }
+
+    /// Returns the value here, if it is that of `key`.
+    pub(super) fn value_of(&self, key: &[u8]) -> Option<&'a [u8]> {
+        self.value.filter(|_| self.key == key)
+    }
+
+    /// Moves to the first pair at or after `key`. The position must be [before](Self::is_before) it.
+    ///
+    /// It does not assemble the keys in between. A key that shares more bytes with its predecessor
+    /// than that shares with `key` is also less than `key`. One that shares fewer is greater.
+    pub(super) fn seek(&mut self, key: &[u8]) -> Option<Passed<'a>> {
+        let (start, mut rest) = (self.rest, self.rest);
+        let (mut matched, mut last) = (common_prefix(&self.key, key), self.value.take()?);
+        let mut left = rest.len();
+        while !rest.is_empty() {
+            let (shared, suffix, value) = take_pair(&mut rest)?;
+            if shared <= matched {
+                let more = if shared == matched { common_prefix(suffix, &key[matched..]) } else { 0 };
+                if shared < matched || suffix.get(more) >= key.get(matched + more) {
+                    self.key.clear();
+                    self.key.extend_from_slice(&key[..shared]);
+                    self.key.extend_from_slice(suffix);
+                    self.value = Some(value);
+                    break;
+                }
+                matched += more;
+            }
+            (last, left) = (value, rest.len());
+        }
+        (self.rest, self.repeats_key) = (rest, false);
+        Some(Passed { bytes: &start[..start.len() - left], shared: matched, value: last })
+    }
+
+    /// Returns the summary of the pairs from here on.
+    pub(super) fn summarize(mut self) -> Option<Summary> {
+        let (mut sum, mut last, mut buffer) = (Summary::EMPTY, Summary::EMPTY, Vec::new());
+        while let Some(value) = self.value {
+            last = match self.level {
+                // A long key is examined only once, however many versions it has.
+                0 if self.repeats_key => Summary { key_bytes: last.key_bytes, ..Summary::of(&[], &Entry::decode(value)?) },
+                0 => summarize_entry(self.tree, &self.key, value, &mut buffer)?,
+                _ => Summary::decode_child(value)?.1,
+            };
+            sum.add(&last);
+            self.advance()?;
+        }
+        Some(sum)
+    }
+
+    /// Returns a node with the pairs from here on and these changes, which must ascend. Calls
+    /// `replaced` with the index of each change whose key had a value, and that value.
+    ///
+    /// Pairs between changes are copied without decoding them.
+    pub(super) fn change(mut self, changes: &[Change<'_>], mut replaced: impl FnMut(usize, &[u8])) -> Option<Vec<u8>> {
+        let mut new = Builder::new(self.tree, self.level);
+        for (at, &(key, value)) in changes.iter().enumerate() {
+            if self.is_before(key) {
+                new.push(&self.key, self.value?);
+                let passed = self.seek(key)?;
+                new.bytes.extend_from_slice(passed.bytes);
+                // No later key shares more than this with the last one that was passed.
+                key[..passed.shared].clone_into(&mut new.last_key);
+            }
+            if let Some(old) = self.value_of(key) {
+                replaced(at, old);
+                self.advance()?;
+            }
+            if let Some(value) = value {
+                new.push(key, value);
+            }
+        }
+        if let Some(value) = self.value {
+            new.push(&self.key, value);
+            new.bytes.extend_from_slice(self.rest);
+        }
+        Some(new.bytes)
+    }
+}
+
+/// Returns the summary of one pair of a leaf.
+pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8], buffer: &mut Vec<u8>) -> Option<Summary> {
+    if tree == Tree::History {
+        unescape(key, buffer);
+    }
+    Some(Summary::of(if tree == Tree::History { buffer } else { key }, &Entry::decode(value)?))
+}
+
+/// Writes a node.
+pub(super) struct Builder {
+    pub bytes: Vec<u8>,
+    pub last_key: Vec<u8>,
+}
+
+impl Builder {
+    pub(super) fn new(tree: Tree, level: u8) -> Self {
+        let mut bytes = Vec::with_capacity(NODE_BYTES);
+        bytes.extend([tree as u8, level]);
+        Self { bytes, last_key: Vec::new() }
+    }
+
+    /// Appends a pair. Keys must ascend.
+    pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
+        let shared = common_prefix(&self.last_key, key);
+        for length in [shared, key.len() - shared, value.len()] {
+            encode_varint(length as u64, &mut self.bytes);
+        }
+        self.bytes.extend_from_slice(&key[shared..]);
+        self.bytes.extend_from_slice(value);
+        self.last_key.truncate(shared);
+        self.last_key.extend_from_slice(&key[shared..]);
+    }
+}
+
+/// Whether a node has no pairs.
+pub(super) fn is_empty(node: &[u8]) -> bool {
+    node.len() <= HEAD_BYTES
+}
+
+/// Returns the length of a node's first key, which shares nothing.
+pub(super) fn first_key_bytes(node: &[u8]) -> usize {
+    take_pair(&mut &node[HEAD_BYTES..]).map_or(0, |(_, key, _)| key.len())
+}
+
+/// Returns the number of bytes at the start of `a` and `b` that are equal.
+#[inline]
+pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
+    let words = a.as_chunks::<8>().0.iter().zip(b.as_chunks::<8>().0).take_while(|(a, b)| a == b).count();
+    8 * words + a[8 * words..].iter().zip(&b[8 * words..]).take_while(|(a, b)| a == b).count()
+}
+
+#[inline]
+fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<(usize, &'a [u8], &'a [u8])> {
+    let (shared, suffix, value) = match **bytes {
+        [shared, suffix, value, ref rest @ ..] if (shared | suffix | value) < 0x80 => {
+            *bytes = rest;
+            (shared.into(), suffix.into(), value.into())
+        }
+        _ => (take_varint(bytes)?, take_varint(bytes)?, take_varint(bytes)?),
+    };
+    Some((shared as usize, bytes.split_off(..suffix as usize)?, bytes.split_off(..value as usize)?))
+}
+
+#[inline]
+pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
+    let (mut number, mut shift) = (0, 0);
+    loop {
+        let byte = *bytes.split_off_first()?;
+        number |= u64::from(byte & 0x7f).wrapping_shl(shift);
+        if byte < 0x80 {
+            return Some(number);
+        }
+        shift += 7;
+    }
+}
+
+/// Returns the error for a node that is missing, invalid, or not what its parent describes.
+pub(super) fn damaged(id: u64) -> BackendError {
+    BackendError::Damaged { table: Table::Node.name(), key: id.to_be_bytes().to_vec() }
+}

@@ -1,0 +1,304 @@
+//! Reads the trees.
+
+use super::{
+    super::{DurableRead, Result, Table},
+    entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
+    node::{HEADER_ID, Header, Reader, common_prefix, damaged},
+};
+use crate::revision::Revision;
+
+/// Returns the newest revision in the index. Later changes are only in memory.
+pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
+    Ok(header(disk)?.map(|header| header.newest).unwrap_or_default())
+}
+
+/// Returns the entry of `key` in [`Tree::Current`].
+pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>> {
+    let Some(mut node) = root(disk, Tree::Current)? else { return Ok(None) };
+    loop {
+        let (id, mut before) = (node.id, None);
+        if node.reader.is_before(key) {
+            before = Some(node.reader.seek(key).ok_or_else(|| damaged(id))?.value);
+        }
+        let value = node.reader.value_of(key);
+        if node.reader.level == 0 {
+            return value.map(|value| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
+        }
+        let Some(child) = value.or(before) else { return Ok(None) };
+        node = node.child(disk, Summary::decode_child(child).ok_or_else(|| damaged(id))?.0)?;
+    }
+}
+
+impl Summary {
+    /// Returns the summary of a whole tree.
+    pub fn of_tree(disk: &dyn DurableRead, tree: Tree) -> Result<Self> {
+        root(disk, tree)?.map_or(Ok(Self::EMPTY), |root| root.reader.summarize().ok_or_else(|| damaged(root.id)))
+    }
+}
+
+/// What a [`Cursor`] does with a subtree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Visit {
+    Skip,
+    Enter,
+    /// Return its summary instead of its entries. The subtree must be inside the range.
+    Take,
+}
+
+/// A subtree that may have keys of a cursor's range.
+pub struct Subtree<'a> {
+    pub summary: Summary,
+    /// Whether all its keys are in the range.
+    pub is_inside: bool,
+    tree: Tree,
+    low: &'a [u8],
+    high: Option<&'a [u8]>,
+}
+
+impl Subtree<'_> {
+    /// Returns bytes that all its keys begin with.
+    pub fn common_prefix(&self) -> Vec<u8> {
+        let mut prefix = self.low[..common_prefix(self.low, self.high.unwrap_or_default())].to_vec();
+        if self.tree == Tree::History {
+            unescape(&prefix.clone(), &mut prefix);
+        }
+        prefix
+    }
+}
+
+/// What a [`Cursor`] has found.
+#[derive(Clone, Copy, Debug)]
+pub enum Item {
+    Entry(Entry),
+    Subtree(Summary),
+}
+
+/// Iterates over a range of one tree in its order, and lets the caller leave out subtrees.
+pub struct Cursor<'a> {
+    disk: &'a dyn DurableRead,
+    tree: Tree,
+    /// The range, as keys of the tree.
+    start: Vec<u8>,
+    end: Option<Vec<u8>>,
+    /// The nodes from the root down. Each branch is at the child after the one that is being read.
+    path: Vec<Node<'a>>,
+    /// Whether the leaf at the end of `path` is at an entry that was already returned.
+    has_returned: bool,
+    /// Whether the last node that was entered lies before the end of the range.
+    is_before_end: bool,
+    /// The child of the last branch in which the range begins, until it is offered.
+    first_child: Option<&'a [u8]>,
+    /// At most the keys of the last child that was offered to the caller.
+    low: Vec<u8>,
+    /// The key of the last item, unless a leaf of [`Tree::Current`] has it.
+    key: Vec<u8>,
+}
+
+impl<'a> Cursor<'a> {
+    /// Opens a cursor on the keys in `[start, end)`. `None` is no upper bound.
+    pub fn new(disk: &'a dyn DurableRead, tree: Tree, start: &[u8], end: Option<&[u8]>) -> Result<Self> {
+        let bound = if tree == Tree::History { escape } else { <[u8]>::to_vec };
+        Self::between(disk, tree, bound(start), end.map(bound))
+    }
+
+    pub(super) fn between(disk: &'a dyn DurableRead, tree: Tree, start: Vec<u8>, end: Option<Vec<u8>>) -> Result<Self> {
+        let (path, low, key) = (Vec::new(), Vec::new(), Vec::new());
+        let mut cursor =
+            Self { disk, tree, start, end, path, has_returned: false, is_before_end: false, first_child: None, low, key };
+        root(disk, tree)?.map(|root| cursor.enter(root)).transpose()?;
+        Ok(cursor)
+    }
+
+    /// Returns the newest entry of `key` in [`Tree::History`] whose main revision is at most `main`.
+    pub fn newest_in_history(disk: &dyn DurableRead, key: &[u8], main: i64) -> Result<Option<Entry>> {
+        let start = history_key(key, Revision::new(main, u32::MAX));
+        let mut cursor = Cursor::between(disk, Tree::History, start, None)?;
+        Ok(cursor.next_entry(|_| true)?.filter(|_| cursor.key() == key))
+    }
+
+    /// Returns the key of the last entry. After a subtree, it returns a lower bound of that one's keys.
+    #[inline]
+    pub fn key(&self) -> &[u8] {
+        match self.path.last() {
+            Some(leaf) if self.tree == Tree::Current && self.has_returned => &leaf.reader.key,
+            _ => &self.key,
+        }
+    }
+
+    /// Returns the next entry, from the subtrees whose summaries are `wanted`.
+    #[inline]
+    pub fn next_entry(&mut self, mut wanted: impl FnMut(&Summary) -> bool) -> Result<Option<Entry>> {
+        let item = self.next(|subtree| if wanted(&subtree.summary) { Visit::Enter } else { Visit::Skip })?;
+        Ok(if let Some(Item::Entry(entry)) = item { Some(entry) } else { None })
+    }
+
+    /// Returns the next entry for a scan at a main revision. It skips most entries that are not visible
+    /// then, but returns at least one for each key that it passes in a leaf.
+    #[inline]
+    pub fn next_at(&mut self, main: i64) -> Result<Option<Entry>> {
+        let is_current = self.tree == Tree::Current;
+        while let Some(entry) = self.next_entry(|summary| summary.oldest <= main && (is_current || main < summary.newest))? {
+            let Some(Node { id, reader }) =
+                self.path.last_mut().filter(|leaf| leaf.reader.repeats_key && !entry.is_visible_at(main))
+            else {
+                return Ok(Some(entry));
+            };
+            // The key has many versions. Revision 0 sorts after all of them.
+            let wanted = if entry.revision.main > main { Revision::new(main, u32::MAX) } else { Revision::default() };
+            let wanted = with_revision(reader.key[..reader.key.len() - REVISION_BYTES].to_vec(), wanted);
+            if reader.is_before(&wanted) {
+                reader.seek(&wanted).ok_or_else(|| damaged(*id))?;
+                self.has_returned = false;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the next entry, or the next subtree that `choose` takes.
+    #[inline]
+    pub fn next(&mut self, mut choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Item>> {
+        while let Some(Node { id, reader }) = self.path.last_mut() {
+            if let Some(child) = self.first_child.take() {
+                self.visit_child(child, &mut choose)?;
+                continue;
+            }
+            if std::mem::take(&mut self.has_returned) {
+                reader.advance().ok_or_else(|| damaged(*id))?;
+            }
+            let Some(value) = reader.value else {
+                self.path.pop();
+                self.is_before_end = false;
+                continue;
+            };
+            if !self.is_before_end && self.end.as_ref().is_some_and(|end| reader.key >= *end) {
+                self.path.clear();
+            } else if reader.level == 0 {
+                if self.tree == Tree::History && !reader.repeats_key {
+                    unescape(&reader.key, &mut self.key);
+                }
+                self.has_returned = true;
+                return Ok(Some(Item::Entry(Entry::decode(value).ok_or_else(|| damaged(*id))?)));
+            } else {
+                self.low.clone_from(&reader.key);
+                reader.advance().ok_or_else(|| damaged(*id))?;
+                if let Some(summary) = self.visit_child(value, &mut choose)? {
+                    return Ok(Some(Item::Subtree(summary)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Offers the child that the last branch has just passed. Returns its summary if `choose` takes it.
+    fn visit_child(&mut self, child: &[u8], choose: &mut dyn FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Summary>> {
+        let id = self.path[self.path.len() - 1].id;
+        let high = self.path.iter().rev().find(|node| node.reader.value.is_some()).map(|node| &node.reader.key[..]);
+        let (child, summary) = Summary::decode_child(child).ok_or_else(|| damaged(id))?;
+        let is_before_end = self.end.as_ref().is_none_or(|end| high.is_some_and(|high| *high <= **end));
+        let is_inside = is_before_end && self.low >= self.start;
+        match choose(&Subtree { summary, is_inside, tree: self.tree, low: &self.low, high }) {
+            Visit::Skip => {}
+            Visit::Enter => {
+                self.enter(self.path[self.path.len() - 1].child(self.disk, child)?)?;
+                self.is_before_end = is_before_end;
+            }
+            Visit::Take => {
+                match self.tree {
+                    Tree::Current => self.key.clone_from(&self.low),
+                    Tree::History => unescape(&self.low, &mut self.key),
+                }
+                return Ok(Some(summary));
+            }
+        }
+        Ok(None)
+    }
+
+    fn enter(&mut self, mut node: Node<'a>) -> Result<()> {
+        if node.reader.is_before(&self.start) {
+            let before = node.reader.seek(&self.start).ok_or_else(|| damaged(node.id))?.value;
+            self.first_child = Some(before).filter(|_| node.reader.level > 0 && node.reader.value_of(&self.start).is_none());
+            self.low.clear();
+        }
+        self.path.push(node);
+        Ok(())
+    }
+}
+
+/// Checks the order of keys and the summaries of a tree, in about `nodes_max` nodes.
+///
+/// `from` is a position in the tree, and empty at first. Returns the position for the next call, or
+/// `None` after the last node.
+///
+/// # Errors
+/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is wrong.
+pub fn check_from(disk: &dyn DurableRead, tree: Tree, from: &[u8], mut nodes_max: usize) -> Result<Option<Vec<u8>>> {
+    root(disk, tree)?.map_or(Ok(None), |root| check_node(disk, root, (&[], None), from, &mut nodes_max))
+}
+
+/// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from` on.
+fn check_node(
+    disk: &dyn DurableRead,
+    mut node: Node<'_>,
+    (low, high): (&[u8], Option<&[u8]>),
+    from: &[u8],
+    nodes_left: &mut usize,
+) -> Result<Option<Vec<u8>>> {
+    let (id, mut key) = (node.id, Vec::new());
+    *nodes_left = nodes_left.saturating_sub(1);
+    while let Some(value) = node.reader.value {
+        key.clone_from(&node.reader.key);
+        node.reader.advance().ok_or_else(|| damaged(id))?;
+        let next = node.reader.value.map(|_| &node.reader.key[..]).or(high);
+        if *key < *low || next.is_some_and(|next| *next <= *key) {
+            return Err(damaged(id));
+        }
+        if node.reader.level == 0 || next.is_some_and(|next| next <= from) {
+            continue;
+        }
+        if *nodes_left == 0 && *key > *from {
+            return Ok(Some(key));
+        }
+        let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
+        if !node.child(disk, child)?.reader.summarize().is_some_and(|found| stored.describes(&found)) {
+            return Err(damaged(child));
+        }
+        if let Some(stop) = check_node(disk, node.child(disk, child)?, (&key, next), from, nodes_left)? {
+            return Ok(Some(stop));
+        }
+    }
+    Ok(None)
+}
+
+/// A position in the node with this id.
+struct Node<'a> {
+    id: u64,
+    reader: Reader<'a>,
+}
+
+impl Node<'_> {
+    fn child<'a>(&self, disk: &'a dyn DurableRead, id: u64) -> Result<Node<'a>> {
+        let reader = disk.get(Table::Node, &id.to_be_bytes())?.and_then(Reader::new);
+        let is_child = |child: &Reader<'_>| child.tree == self.reader.tree && child.level == self.reader.level - 1;
+        Ok(Node { id, reader: reader.filter(is_child).ok_or_else(|| damaged(id))? })
+    }
+}
+
+fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
+    let id = tree as u64;
+    let node = |row| Reader::new(row).filter(|reader| reader.tree == tree).map(|reader| Node { id, reader });
+    fixed_row(disk, id)?.map(|row| node(row).ok_or_else(|| damaged(id))).transpose()
+}
+
+pub(super) fn header(disk: &dyn DurableRead) -> Result<Option<Header>> {
+    fixed_row(disk, HEADER_ID)?.map(Header::decode).transpose()
+}
+
+/// Returns the header or a root. It may be missing only if the table is empty: damage must not look like an empty index.
+fn fixed_row(disk: &dyn DurableRead, id: u64) -> Result<Option<&[u8]>> {
+    match disk.get(Table::Node, &id.to_be_bytes())? {
+        None if disk.last(Table::Node)?.is_some() || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0) => {
+            Err(damaged(id))
+        }
+        row => Ok(row),
+    }
+}

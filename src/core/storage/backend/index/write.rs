@@ -1,0 +1,298 @@
+//! Changes the trees, many keys at a time.
+//!
+//! Changes are sorted, so each node is read and written once. A node that has become too large or
+//! too small is packed again together with its neighbours. That keeps nodes about four fifths
+//! full, in whatever order keys arrive.
+
+use super::{
+    super::{Batch, Result, Table},
+    entry::{Entry, Summary, Tree, Version, history_key},
+    node::{
+        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key_bytes, is_empty,
+        summarize_entry,
+    },
+};
+use crate::revision::Revision;
+
+/// A node is packed together with up to this many neighbours on each side.
+const NEIGHBOURS: usize = 2;
+/// Nodes are packed to at most this size, so that the next changes fit.
+const PACKED_BYTES: usize = NODE_BYTES / 16 * 15;
+/// A branch gets at least this many children, however long their keys are.
+const CHILDREN_MIN: usize = 4;
+/// Versions that are added in one pass over the trees. This limits the memory of a large delete.
+const VERSIONS_PER_PASS: usize = 16 * 1024;
+
+/// A version of a key.
+pub type KeyVersion<K> = (K, Revision, Version);
+
+/// Adds versions, which must be sorted by key and then by revision. Each must be newer than those
+/// that the index has of its key.
+pub fn add_versions<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[KeyVersion<K>]) -> Result<()> {
+    for versions in versions.chunks(VERSIONS_PER_PASS) {
+        let mut writer = Writer::open(batch, true)?;
+        let by_key: Vec<_> = versions.chunk_by(|a, b| a.0.as_ref() == b.0.as_ref()).collect();
+        let mut current = Changes::default();
+        for (key, revision, version) in by_key.iter().filter_map(|versions| versions.last()) {
+            current.push(key.as_ref(), (!version.tombstone).then(|| Entry::new(*revision, *version, None)));
+            writer.header.newest = writer.header.newest.max(*revision);
+        }
+        let mut history = Changes::default();
+        for (versions, replaced) in by_key.iter().zip(writer.change(Tree::Current, &current)?) {
+            let newest_first = versions.iter().rev().map(|(_, revision, version)| (*revision, *version));
+            // A salvage may add a version again whose record was lost.
+            let (replaced, mut next) = (replaced.filter(|entry| entry.revision < versions[0].1), None);
+            for (revision, version) in newest_first.chain(replaced.map(|entry| (entry.revision, entry.version))) {
+                let entry = Entry::new(revision, version, next.replace((revision, version)));
+                if entry.until.is_some() {
+                    history.push(&history_key(versions[0].0.as_ref(), revision), Some(entry));
+                }
+            }
+        }
+        writer.change(Tree::History, &history)?;
+        writer.close()?;
+    }
+    Ok(())
+}
+
+/// Removes versions from [`Tree::History`]. They must be in the order of that tree.
+pub fn remove_history<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[(K, Revision)]) -> Result<()> {
+    let (mut writer, mut changes) = (Writer::open(batch, true)?, Changes::default());
+    versions.iter().for_each(|(key, revision)| changes.push(&history_key(key.as_ref(), *revision), None));
+    writer.change(Tree::History, &changes)?;
+    writer.close()
+}
+
+/// Ascending keys of a tree, each with its new entry or without one.
+#[derive(Default)]
+pub(super) struct Changes {
+    bytes: Vec<u8>,
+    /// Where each key begins, where it ends, and where its encoded entry ends.
+    places: Vec<[usize; 3]>,
+}
+
+impl Changes {
+    pub(super) fn push(&mut self, key: &[u8], entry: Option<Entry>) {
+        assert!(self.places.last().is_none_or(|&[start, end, _]| self.bytes[start..end] < *key), "changes ascend");
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(key);
+        entry.inspect(|entry| entry.encode(&mut self.bytes));
+        self.places.push([start, start + key.len(), self.bytes.len()]);
+    }
+
+    fn list(&self) -> Vec<Change<'_>> {
+        let change =
+            |&[start, middle, end]: &[usize; 3]| (&self.bytes[start..middle], (middle < end).then(|| &self.bytes[middle..end]));
+        self.places.iter().map(change).collect()
+    }
+}
+
+/// A child of a branch.
+struct Child {
+    /// At most its first key, and greater than the keys of the child before it.
+    key: Vec<u8>,
+    id: u64,
+    summary: Summary,
+}
+
+/// Changes the index within one commit.
+pub(super) struct Writer<'a> {
+    batch: &'a mut dyn Batch,
+    pub header: Header,
+    /// For each change so far, the entry that it has replaced or removed.
+    replaced: Vec<Option<Entry>>,
+}
+
+impl<'a> Writer<'a> {
+    /// Reads the header. If there is none, it creates an empty index, which `is_complete` or not.
+    pub(super) fn open(batch: &'a mut dyn Batch, is_complete: bool) -> Result<Self> {
+        let stored = batch.get(Table::Node, &HEADER_ID.to_be_bytes())?.map(Header::decode).transpose()?;
+        let empty = Header { next_id: Tree::History as u64 + 1, newest: Revision::default(), is_complete };
+        let mut writer = Self { batch, header: stored.unwrap_or(empty), replaced: Vec::new() };
+        for tree in [Tree::Current, Tree::History].into_iter().filter(|_| stored.is_none()) {
+            if writer.batch.get(Table::Node, &(tree as u64).to_be_bytes())?.is_some() {
+                return Err(damaged(HEADER_ID));
+            }
+            writer.write(tree as u64, &Builder::new(tree, 0).bytes)?;
+        }
+        Ok(writer)
+    }
+
+    /// Writes the header.
+    pub(super) fn close(mut self) -> Result<()> {
+        self.write(HEADER_ID, &self.header.encode())
+    }
+
+    /// Changes a tree. Returns for each change the entry that its key had.
+    pub(super) fn change(&mut self, tree: Tree, changes: &Changes) -> Result<Vec<Option<Entry>>> {
+        if changes.places.is_empty() {
+            return Ok(Vec::new());
+        }
+        let id = tree as u64;
+        let root = self.read(id)?;
+        let mut root = self.changed(id, &root, None, &changes.list())?.0;
+        loop {
+            let reader = Reader::new(&root).ok_or_else(|| damaged(id))?;
+            let level = reader.level;
+            let children = if level == 0 { Vec::new() } else { children_of(reader).ok_or_else(|| damaged(id))? };
+            root = match &children[..] {
+                [] if level > 0 => Builder::new(tree, 0).bytes,
+                [only] => self.take(only.id)?,
+                _ if fits(&root) || level > 0 && children.len() < 2 * CHILDREN_MIN => break,
+                _ => branch(tree, level + 1, &self.pack(id, Vec::new(), &[root])?).0,
+            };
+        }
+        self.write(id, &root)?;
+        Ok(std::mem::take(&mut self.replaced))
+    }
+
+    /// Returns a node after these changes, which may have any size, and its summary. Its children are written.
+    fn changed(&mut self, id: u64, node: &[u8], summary: Option<Summary>, changes: &[Change<'_>]) -> Result<(Vec<u8>, Summary)> {
+        let reader = Reader::new(node).ok_or_else(|| damaged(id))?;
+        if reader.level == 0 {
+            return self.changed_leaf(reader, summary, changes).ok_or_else(|| damaged(id));
+        }
+        let (tree, level) = (reader.tree, reader.level);
+        let mut old = children_of(reader).ok_or_else(|| damaged(id))?;
+        // The first child also gets the keys before its own.
+        if let (Some(first), Some((key, _))) = (old.first_mut(), changes.first())
+            && **key < *first.key
+        {
+            first.key = key.to_vec();
+        }
+        let (mut old, mut changes, mut new) = (old.into_iter().peekable(), changes, Vec::<Child>::new());
+        let mut next_child = || {
+            let child = old.next()?;
+            let own = old.peek().map_or(changes.len(), |next| changes.iter().take_while(|(key, _)| **key < *next.key).count());
+            Some((child, changes.split_off(..own)?))
+        };
+        while let Some((child, changes)) = next_child() {
+            if changes.is_empty() {
+                new.push(child);
+                continue;
+            }
+            let before = self.read(child.id)?;
+            let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
+            if is_empty(&node) {
+                self.delete(child.id)?;
+            } else if fits(&node) && node.len() >= before.len().min(NODE_BYTES / 2) {
+                self.write(child.id, &node)?;
+                new.push(Child { summary, ..child });
+            } else {
+                self.delete(child.id)?;
+                let left = new.split_off(new.len().saturating_sub(NEIGHBOURS));
+                let mut nodes = left.iter().map(|left| self.take(left.id)).collect::<Result<Vec<_>>>()?;
+                nodes.push(node);
+                for (right, changes) in std::iter::from_fn(&mut next_child).take(NEIGHBOURS) {
+                    let before = self.take(right.id)?;
+                    nodes.push(self.changed(right.id, &before, Some(right.summary), changes)?.0);
+                }
+                new.extend(self.pack(child.id, left.into_iter().next().map_or(child.key, |first| first.key), &nodes)?);
+            }
+        }
+        Ok(branch(tree, level, &new))
+    }
+
+    fn changed_leaf(&mut self, leaf: Reader<'_>, summary: Option<Summary>, changes: &[Change<'_>]) -> Option<(Vec<u8>, Summary)> {
+        let (tree, first) = (leaf.tree, self.replaced.len());
+        self.replaced.resize(first + changes.len(), None);
+        let (mut summary, mut buffer) = (summary, Vec::new());
+        let leaf = leaf.change(changes, |at, old| {
+            self.replaced[first + at] = Entry::decode(old);
+            // A sweep relies on the exact bounds of the history. So its summary is computed again.
+            let kept = summary.filter(|_| tree == Tree::Current);
+            summary = kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old, &mut buffer)?));
+        })?;
+        let Some(mut summary) = summary else { return Reader::new(&leaf)?.summarize().map(|summary| (leaf, summary)) };
+        for (key, value) in changes.iter().filter_map(|(key, value)| Some((key, (*value)?))) {
+            summary.add(&summarize_entry(tree, key, value, &mut buffer)?);
+        }
+        Some((leaf, summary))
+    }
+
+    /// Writes the pairs of adjacent nodes as new nodes of about equal size. The first node gets `key`.
+    fn pack(&mut self, id: u64, key: Vec<u8>, nodes: &[Vec<u8>]) -> Result<Vec<Child>> {
+        let mut children = Vec::new();
+        for (key, node) in split(key, nodes).ok_or_else(|| damaged(id))? {
+            let summary = Reader::new(&node).and_then(Reader::summarize).ok_or_else(|| damaged(id))?;
+            children.push(Child { key, id: self.header.next_id, summary });
+            self.write(self.header.next_id, &node)?;
+            self.header.next_id += 1;
+        }
+        Ok(children)
+    }
+
+    fn read(&mut self, id: u64) -> Result<Vec<u8>> {
+        self.batch.get(Table::Node, &id.to_be_bytes())?.map(<[u8]>::to_vec).ok_or_else(|| damaged(id))
+    }
+
+    fn take(&mut self, id: u64) -> Result<Vec<u8>> {
+        let node = self.read(id)?;
+        self.delete(id)?;
+        Ok(node)
+    }
+
+    fn write(&mut self, id: u64, node: &[u8]) -> Result<()> {
+        self.batch.put(Table::Node, &id.to_be_bytes(), node)
+    }
+
+    fn delete(&mut self, id: u64) -> Result<()> {
+        self.batch.delete(Table::Node, &id.to_be_bytes())
+    }
+}
+
+/// Whether a node is small enough. At most half a node of its first key counts. So very long keys
+/// with a common prefix still share a node.
+fn fits(node: &[u8]) -> bool {
+    node.len() <= NODE_BYTES + first_key_bytes(node).saturating_sub(NODE_BYTES / 2)
+}
+
+/// Distributes the pairs of adjacent nodes evenly. Returns the new nodes with their keys for the parent.
+fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
+    let Reader { tree, level, .. } = Reader::new(nodes.first()?)?;
+    let without_first_key = |node: &Vec<u8>| node.len() - first_key_bytes(node);
+    let total: usize = nodes.iter().map(without_first_key).sum();
+    let first_key = nodes.iter().map(|node| first_key_bytes(node)).max()?.min(NODE_BYTES / 2);
+    let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key));
+    let (mut done, mut new, mut pairs) = (Vec::new(), Builder::new(tree, level), 0);
+    for node in nodes {
+        let mut old = Reader::new(node)?;
+        while let Some(value) = old.value {
+            let (length, shared) = (new.bytes.len(), common_prefix(&new.last_key, &old.key));
+            let has_its_share = without_first_key(&new.bytes) >= share;
+            new.push(&old.key, value);
+            if pairs >= if level == 0 { 1 } else { CHILDREN_MIN } && (has_its_share || !fits(&new.bytes)) {
+                new.bytes.truncate(length);
+                // One byte after the common prefix is enough to tell two leaves apart.
+                let next_key = old.key[..if level == 0 { shared + 1 } else { old.key.len() }].to_vec();
+                done.push((std::mem::replace(&mut key, next_key), std::mem::replace(&mut new, Builder::new(tree, level)).bytes));
+                new.push(&old.key, value);
+                pairs = 0;
+            }
+            pairs += 1;
+            old.advance()?;
+        }
+    }
+    done.extend((pairs > 0).then_some((key, new.bytes)));
+    Some(done)
+}
+
+fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
+    let mut children = Vec::new();
+    while let Some(value) = branch.value {
+        let (id, summary) = Summary::decode_child(value)?;
+        children.push(Child { key: branch.key.clone(), id, summary });
+        branch.advance()?;
+    }
+    Some(children)
+}
+
+/// Returns a branch with these children, and its summary.
+fn branch(tree: Tree, level: u8, children: &[Child]) -> (Vec<u8>, Summary) {
+    let (mut branch, mut sum) = (Builder::new(tree, level), Summary::EMPTY);
+    for Child { key, id, summary } in children {
+        branch.push(key, &summary.encode_child(*id));
+        sum.add(summary);
+    }
+    (branch.bytes, sum)
+}
