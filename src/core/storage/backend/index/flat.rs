@@ -12,7 +12,7 @@
 //!          flags bit 0: a tombstone, and nothing follows; bit 1: a lease follows
 //! ```
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use bytes::Buf;
 use prost::{
@@ -36,6 +36,8 @@ use crate::revision::Revision;
 
 /// Rows that one commit of a conversion reads or deletes.
 const ROWS_PER_COMMIT: usize = 10_000;
+/// Bytes of long keys that one commit converts.
+const KEY_BYTES_PER_COMMIT: usize = 4 << 20;
 
 /// Returns the flat row of a version: its table, key and value.
 pub fn flat_row(key: &[u8], revision: Revision, version: &Version) -> (Table, Vec<u8>, Vec<u8>) {
@@ -178,7 +180,7 @@ pub fn is_flat(disk: &dyn DurableRead) -> Result<bool> {
 ///
 /// Until the header says that all are converted, a commit deletes the rows of a key only if it has all
 /// of them. So after a crash this can simply be called again. The trees reuse the freed pages, so
-/// the file hardly grows.
+/// the file grows only by the keys of [`Table::Long`].
 pub fn convert(store: &dyn Durable) -> Result<()> {
     if !is_flat(&*store.read()?)? {
         return Ok(());
@@ -194,9 +196,8 @@ pub fn convert(store: &dyn Durable) -> Result<()> {
             whole.try_for_each(|(key, _)| batch.delete(Table::Index, key)).map(|()| true)
         })?;
         add_unswept_tombstones(store)?;
+        add_long_keys(store)?;
         store.commit(&mut |batch| {
-            let versions = long_versions(&*store.read()?, batch)?;
-            FlatImport::default().add(batch, versions)?;
             let mut writer = Writer::open(batch, false)?;
             writer.header.is_complete = true;
             writer.close()
@@ -209,20 +210,30 @@ pub fn convert(store: &dyn Durable) -> Result<()> {
     })
 }
 
-/// Returns the versions in [`Table::Long`], in the order of flat rows.
-fn long_versions(disk: &dyn DurableRead, batch: &mut dyn Batch) -> Result<Vec<KeyVersion<Vec<u8>>>> {
-    let mut versions = Vec::new();
-    for row in disk.scan(Table::Long, &[])? {
-        let (at, value) = row?;
-        let revision = from_revision_key(at).ok_or_else(|| bad_row(Table::Long, at))?;
-        let record = revision.record_key(value.first().is_some_and(|flags| flags & 1 != 0));
-        let stored = disk.get(Table::Record, record.as_ref())?.ok_or(BackendError::Missing(revision))?;
-        let key = key_of(disk, (record.as_ref(), stored))?;
-        let version = decode_version(batch, &key, revision, value)?.ok_or_else(|| bad_row(Table::Long, at))?;
-        versions.push((key, revision, version));
+/// Adds the versions in [`Table::Long`] to the trees. Each key is in memory once.
+fn add_long_keys(store: &dyn Durable) -> Result<()> {
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    in_commits(store, Table::Long, &[], |disk, batch, rows| {
+        for &(at, value) in rows {
+            let revision = from_revision_key(at).ok_or_else(|| bad_row(Table::Long, at))?;
+            let record = revision.record_key(value.first().is_some_and(|flags| flags & 1 != 0));
+            let stored = disk.get(Table::Record, record.as_ref())?.ok_or(BackendError::Missing(revision))?;
+            let key = key_of(disk, (record.as_ref(), stored))?;
+            let version = decode_version(batch, &key, revision, value)?.ok_or_else(|| bad_row(Table::Long, at))?;
+            keys.entry(key).or_default().push((revision, version));
+        }
+        Ok(true)
+    })?;
+    let mut versions =
+        keys.iter().flat_map(|(key, all)| all.iter().rev().map(|(at, version)| (key.clone(), *at, *version))).peekable();
+    let mut import = FlatImport::default();
+    while versions.peek().is_some() {
+        let mut bytes = 0;
+        let mut part =
+            std::iter::from_fn(|| versions.next_if(|_| bytes < KEY_BYTES_PER_COMMIT).inspect(|(key, ..)| bytes += key.len()));
+        store.commit(&mut |batch| import.add(batch, part.by_ref().collect()))?;
     }
-    versions.sort_by(|a, b| a.0.cmp(&b.0).then(b.1.cmp(&a.1)));
-    Ok(versions)
+    Ok(())
 }
 
 /// Earlier builds swept the row of a tombstone before its record. Our sweep finds records only

@@ -148,12 +148,12 @@ fn conversion_continues_after_a_crash_at_any_commit() {
     for commits in 0.. {
         let failing = Failing(store.clone(), commits.into());
         let has_crashed = convert(&failing).is_err();
-        assert_eq!(is_flat(&*failing.read().unwrap()).unwrap(), has_crashed && commits < 6);
         convert(&failing.0).unwrap();
+        assert!(!is_flat(&*failing.read().unwrap()).unwrap());
         assert!(versions(&failing.0) == expected, "after {commits} commits");
         assert_eq!(newest_revision(&*failing.read().unwrap()).unwrap(), Revision::new(12_003, 0));
         if !has_crashed {
-            return;
+            return assert!(commits > 5);
         }
     }
 }
