@@ -131,7 +131,8 @@ async fn flat_index_of_an_earlier_build_is_converted() {
     let state = DataDir::open(&data, None).unwrap().open_state().unwrap();
     state.commit(&mut |batch| index::flatten_leaves(&*state.read()?, batch)).unwrap();
     drop(state);
-    quorate(&["recover", "plan", text(&data)]);
+    let plan = command::output(&mut command::quorate(&cluster.endpoints(), &["recover", "plan", text(&data)])).await;
+    assert_eq!(plan.status.code(), Some(3), "the directory is usable, and is a quorum: {plan:?}");
     assert!(is_flat(), "a plan changes nothing");
     cluster.members[0].restart().await;
     assert_eq!(read(&cluster).await, before);

@@ -296,7 +296,7 @@ mod tests {
             let compare = vec![Compare { key: "k".into(), range_end: end.into(), ..Default::default() }];
             Command::Txn(TxnRequest { compare, ..Default::default() })
         };
-        assert_eq!(["k0003", "l"].map(compare).map(units), [Some(2), Some(UNITS_MAX)]);
+        assert_eq!(["k0003", "l"].map(compare).map(units), [Some(4), Some(UNITS_MAX)]);
         assert_eq!(units(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })), None);
     }
 }

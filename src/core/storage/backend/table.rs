@@ -133,10 +133,7 @@ pub fn attach_key(lease: i64, revision: Revision) -> [u8; 20] {
 
 /// Keys in [`Table::Meta`].
 pub mod meta {
-    use super::{
-        super::{BackendError, DurableRead, Result},
-        Table,
-    };
+    use crate::backend::{BackendError, DurableRead, Result, Table};
 
     /// Reads a row whose value is a revision.
     pub fn revision(disk: &dyn DurableRead, name: &[u8]) -> Result<Option<i64>> {
