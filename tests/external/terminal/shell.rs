@@ -113,6 +113,8 @@ async fn password_that_is_typed_ahead_is_neither_shown_nor_run() {
     terminal.press("user add ann\rhunter2\rhunter2\rput k v\r").await;
     terminal.expect("User ann created").await;
     terminal.expect("OK").await;
+    // Until the editor shows its prompt, the terminal itself echoes what is typed.
+    terminal.expect("quorate> ").await;
     terminal.press("user passwd ann\r\x1b[200~hunter2\n\x1b[201~\rhunter2\r").await;
     terminal.expect("Password updated").await;
     assert!(!terminal.has_shown("hunter2"));
