@@ -91,7 +91,7 @@ const USERS: &[(&str, &[&str])] = &[
     ("webpki", &["src/core/security/tls/"]),
     ("rustls_native_certs", &["src/core/security/tls/trust.rs"]),
     ("x509_parser", &["src/core/security/tls/"]),
-    ("rcgen", &["src/core/security/tls/self_signed.rs"]),
+    ("rcgen", &["src/core/security/tls/self_signed.rs", "src/cmd/bench/suite/credentials.rs"]),
     ("time", &["src/core/security/tls/self_signed.rs"]),
     ("hickory_resolver", &["src/core/startup/discovery/resolver.rs", "src/core/security/tls/peer_address.rs"]),
     ("prost_reflect", &["src/core/message_json.rs"]),

@@ -72,8 +72,22 @@ pub fn http1_server() -> http1::Builder {
     builder
 }
 
-/// Returns the settings for a client's HTTP/2 connection. As in etcd, a zero interval or timeout
-/// turns pings off.
+/// Returns the settings for a client's HTTP/2 connection to a member.
+pub(crate) fn h2_server(streams_max: u32) -> h2::server::Builder {
+    let mut builder = h2::server::Builder::new();
+    builder
+        .max_concurrent_streams(streams_max)
+        .initial_window_size(Windows::SERVER.stream)
+        .initial_connection_window_size(Windows::SERVER.connection)
+        .max_frame_size(Windows::SERVER.frame)
+        .max_header_list_size(HEADER_BYTES_MAX)
+        .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
+        .max_local_error_reset_streams(Some(STREAM_ERRORS_MAX))
+        .max_send_buffer_size(SEND_BUFFER_BYTES);
+    builder
+}
+
+/// Returns the same settings for the gRPC proxy. As in etcd, a zero interval or timeout turns pings off.
 pub fn http2_server<E>(
     executor: E,
     streams_max: Option<u32>,

@@ -219,7 +219,7 @@ impl Shared {
         self.vs.iter().flat_map(|list| list.split(',')).map(|endpoint| endpoint.parse::<Endpoint>().context("--vs")).collect()
     }
 
-    fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
+    pub(super) fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
         let is_asked_for = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
         if !is_asked_for && !self.endpoints.iter().chain(&self.vs_endpoints()?).any(Endpoint::needs_tls) {
             return Ok(None);

@@ -81,7 +81,7 @@ impl Port {
                 http2.serve_connection(io, service).await
             }
         };
-        if let Some(violation) = ended.as_ref().err().and_then(protocol_violation) {
+        if let Some(violation) = ended.as_ref().err().and_then(|error| protocol_violation(error)) {
             self.proxy.violations.fetch_add(1, Ordering::Relaxed);
             self.rejections.log_closed(&remote, &violation);
         }

@@ -25,8 +25,9 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt;
 use http::{Request, Response};
-use hyper::{body::Incoming, service::service_fn};
+use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::{
@@ -39,18 +40,19 @@ use tower_service::Service;
 
 use super::{
     bind::Accepted,
-    body::OutgoingBody,
+    body::{BoxError, Incoming, OutgoingBody},
     call_metrics::RequestBody,
     calls::{CallQueue, WithCalls},
     connection_info::{AfterUpgrade, ConnectionInfo},
     connections::CloseReason,
     http::HttpHandler,
+    http2::{Http2Connection, wait_until_silent},
     rejections::protocol_violation,
     requests::{RequestHandler, Serves},
     socket::{ClientStream, Protocol},
 };
 use crate::{
-    http_limits::http1_server,
+    http_limits::{h2_server, http1_server},
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,
@@ -70,12 +72,12 @@ const STOP_GRACE: Duration = Duration::from_millis(500);
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
 pub(crate) trait ConnectionService<Q, A>:
-    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send> + Clone + Send + 'static
+    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin> + Clone + Send + 'static
 {
 }
 
 impl<S, Q, A> ConnectionService<Q, A> for S where
-    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send> + Clone + Send + 'static
+    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin> + Clone + Send + 'static
 {
 }
 
@@ -175,19 +177,19 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
             serves,
             grpc: Mutex::new(grpc),
             http: Mutex::new(http),
-            metrics,
             is_tls: matches!(stream.get_ref(), Stream::Tls(_)),
-            certificate: if limits.pass_certificate { stream.get_ref().peer_certificate() } else { None },
             connection: Arc::new(ConnectionInfo {
                 address: remote.into(),
                 source,
                 usage,
                 after_upgrade: AfterUpgrade::default(),
                 calls: (protocol == Protocol::Http2).then(CallQueue::default),
+                certificate: if limits.pass_certificate { stream.get_ref().peer_certificate() } else { None },
+                metrics,
+                limits,
             }),
-            limits,
         };
-        handle_requests(protocol, stream, handler, &stop, close_requested).await;
+        handle_requests(stream, handler, &stop, close_requested).await;
     }
 }
 
@@ -242,7 +244,6 @@ fn is_connection_error(error: &io::Error) -> bool {
 
 /// Handles the requests of a connection until it is closed.
 async fn handle_requests<G, GB, H>(
-    protocol: Protocol,
     mut io: ClientStream<Stream>,
     handler: RequestHandler<G, H>,
     stop: &CancellationToken,
@@ -252,44 +253,47 @@ async fn handle_requests<G, GB, H>(
     GB: OutgoingBody,
     H: HttpHandler,
 {
-    let handler = Arc::new(handler);
-    let short_calls = (protocol == Protocol::Http1).then(|| io.allow_half_close());
-    let shared_handler = Arc::clone(&handler);
-    let service = service_fn(move |request: Request<Incoming>| {
-        let short_call = short_calls.as_ref().filter(|_| !H::may_wait(request.uri())).cloned();
-        Arc::clone(&shared_handler).handle(request, short_call)
-    });
-    let (limits, remote) = (&handler.limits, &*handler.connection.address);
-    let ended = match handler.connection.calls.clone() {
+    let info = Arc::clone(&handler.connection);
+    let (ConnectionInfo { limits, metrics, address, .. }, close) = (&*info, &mut close_requested);
+    let ended = match info.calls.clone() {
         None => {
+            let short_calls = io.allow_half_close();
+            let service = service_fn(move |request: Request<hyper::body::Incoming>| {
+                let short_call = (!H::may_wait(request.uri())).then(|| short_calls.clone());
+                handler.handle(request.map(Incoming::Http1), short_call).map(Ok::<_, Infallible>)
+            });
             let connection = http1_server().serve_connection(TokioIo::new(io), service).with_upgrades();
-            let close = &mut close_requested;
             let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
-            match handler.connection.after_upgrade.take() {
+            match info.after_upgrade.take() {
                 Some(work) if matches!(ended, Ok(Ok(()))) => {
-                    let work = async {
-                        work.await;
-                        Ok(())
-                    };
-                    run_until_closed(pin!(work), stop, close, |_| {}).await
+                    run_until_closed(pin!(work.map(Ok::<_, Infallible>)), stop, close, |_| {}).await
                 }
                 _ => ended,
             }
         }
         Some(calls) => {
-            let connection = pin!(limits.http2(calls.clone()).serve_connection(TokioIo::new(io), service));
+            let last_read = Arc::clone(&io.last_read);
+            // This does not wait for the client, because its preface has been read.
+            let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else { return };
+            let silent = wait_until_silent(h2.ping_pong().expect("it is taken once"), last_read, limits.pings);
+            let connection =
+                pin!(Http2Connection { h2, calls: calls.clone(), handle: move |request| handler.handle(request, None) });
             let connection = pin!(WithCalls::new(connection, calls));
-            run_until_closed(connection, stop, &mut close_requested, |mut all| all.connection().graceful_shutdown()).await
+            tokio::select! {
+                ended = run_until_closed(connection, stop, close, |mut all| all.connection().h2.graceful_shutdown()) => ended,
+                () = silent => Ok(Ok(())),
+            }
         }
     };
+    let remote = &**address;
     match ended {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => match protocol_violation(&error) {
-            Some(violation) => limits.report_violation(&handler.metrics, remote, &violation),
+        Ok(Err(error)) => match protocol_violation(&*error) {
+            Some(violation) => limits.report_violation(metrics, remote, &violation),
             None => tracing::debug!("remote-addr" = remote, ?error, "a connection broke"),
         },
         Err(reason) => {
-            handler.metrics.connections_closed.with_label_values(&[reason.label()]).inc();
+            metrics.connections_closed.with_label_values(&[reason.label()]).inc();
             limits.rejections.log_closed(remote, &reason.to_string());
         }
     }
@@ -302,20 +306,21 @@ async fn handle_requests<G, GB, H>(
 /// | the server stops | may finish, new ones are refused |
 /// | [`CloseReason::Idle`] | may finish within [`STOP_GRACE`] |
 /// | [`CloseReason::Unread`] | are cut off |
-async fn run_until_closed<C>(
+async fn run_until_closed<C, E>(
     mut connection: Pin<&mut C>,
     stop: &CancellationToken,
     close_requested: &mut oneshot::Receiver<CloseReason>,
     finish: impl FnOnce(Pin<&mut C>),
-) -> Result<hyper::Result<()>, CloseReason>
+) -> Result<Result<(), BoxError>, CloseReason>
 where
-    C: Future<Output = hyper::Result<()>>,
+    C: Future<Output = Result<(), E>>,
+    E: Into<BoxError>,
 {
     let reason = tokio::select! {
-        ended = connection.as_mut() => return Ok(ended),
+        ended = connection.as_mut() => return Ok(ended.map_err(Into::into)),
         () = stop.cancelled() => {
             finish(connection.as_mut());
-            return Ok(connection.await);
+            return Ok(connection.await.map_err(Into::into));
         }
         Ok(reason) = close_requested => reason,
     };

@@ -1,12 +1,16 @@
 //! Types for the bodies of requests and responses.
 
-use std::error::Error as StdError;
+use std::{
+    error::Error as StdError,
+    pin::Pin,
+    task::{Context, Poll, ready},
+};
 
 use bytes::Bytes;
+use h2::{Reason, RecvStream};
 use http::{HeaderMap, HeaderValue};
-use http_body::Body;
+use http_body::{Body, Frame};
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
-use hyper::body::Incoming;
 use tonic::Status;
 
 /// A boxed error.
@@ -16,6 +20,41 @@ pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
 pub(crate) trait OutgoingBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> OutgoingBody for B {}
+
+/// The body of a request on a client's connection.
+pub(crate) enum Incoming {
+    Http1(hyper::body::Incoming),
+    Http2(RecvStream),
+}
+
+impl Body for Incoming {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        let stream = match self.get_mut() {
+            Self::Http1(body) => return Pin::new(body).poll_frame(cx).map_err(Into::into),
+            Self::Http2(stream) => stream,
+        };
+        Poll::Ready(match ready!(stream.poll_data(cx)) {
+            Some(Ok(data)) => {
+                Some(stream.flow_control().release_capacity(data.len()).map(|()| Frame::data(data)).map_err(Into::into))
+            }
+            // This only asks to stop reading. Source: RFC 9113, section 8.1.
+            Some(Err(error)) if error.reason() == Some(Reason::NO_ERROR) => None,
+            Some(Err(error)) => Some(Err(error.into())),
+            // No method uses the trailers of a request.
+            None => None,
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match self {
+            Self::Http1(body) => body.is_end_stream(),
+            Self::Http2(stream) => stream.is_end_stream(),
+        }
+    }
+}
 
 /// The body of a gRPC request: from a connection, or one message or a stream from the JSON gateway.
 ///

@@ -9,27 +9,27 @@ use std::{
     time::Duration,
 };
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Either};
-use prometheus::IntCounter;
 use prost::Message as _;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{
     body::{CallBody, header},
-    call_reports::{CallReport, CallReports},
+    call_reports::CallReport,
     connection_info::ConnectionInfo,
     grpc_timeout::parse_timeout,
     gzip::Decompressed,
-    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    unfinished_requests::UnfinishedRequest,
 };
 use crate::{
     clock,
+    security::tls::PeerCertificate,
     server::{
         Stages,
-        metrics::{CallKind, GrpcMethod, MethodMetrics, Metrics},
+        metrics::{CallKind, GrpcMethod},
     },
 };
 
@@ -70,17 +70,23 @@ const HEALTH: &str = "grpc.health.v1.Health";
 
 /// A call in progress. If it is dropped before it has ended, it counts as cancelled or timed out.
 pub(crate) struct Call {
-    method: Arc<MethodMetrics>,
-    /// `None` once the call has ended.
-    report: Option<CallReport>,
+    connection: Arc<ConnectionInfo>,
+    /// The number of its method in the metrics.
+    method: usize,
+    report: CallReport,
+    has_ended: bool,
     /// How long the client waits.
     timeout: Option<Duration>,
+    sent: MessageScanner,
 }
 
 impl Call {
-    /// Counts the start of a call. Returns `None` if no method has its path.
-    pub(crate) fn begin<B>(metrics: &Metrics, reports: &Arc<CallReports>, request: &Request<B>) -> Option<Self> {
-        let method = metrics.grpc.find(request.uri().path())?.clone();
+    /// Counts the start of a call. Returns `None` if no method has its path. The result is in a box,
+    /// because a response is moved many times.
+    pub(crate) fn begin<B>(connection: &Arc<ConnectionInfo>, request: &Request<B>) -> Option<Box<Self>> {
+        let metrics = &connection.metrics;
+        let number = metrics.grpc.find(request.uri().path())?;
+        let method = &metrics.grpc.methods[number];
         method.started.inc();
         let version = header(request.headers(), "client-api-version").and_then(|version| version.to_str().ok());
         metrics.client_request(method.kind == CallKind::Unary, version);
@@ -92,34 +98,40 @@ impl Call {
             };
             Some(["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])))
         });
-        let client = request.extensions().get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.address));
-        let report = reports.begin(&method, request.headers(), client.unwrap_or_default());
-        let timeout = header(request.headers(), "grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?));
-        Some(Self { method, report: Some(report), timeout })
+        Some(Box::new(Self {
+            connection: Arc::clone(connection),
+            method: number,
+            report: connection.limits.reports.begin(method, request.headers(), &connection.address),
+            has_ended: false,
+            timeout: header(request.headers(), "grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?)),
+            sent: MessageScanner::default(),
+        }))
     }
 
     /// The record of its stages.
-    pub(crate) fn stages(&self) -> Option<Stages> {
-        self.report.as_ref().map(|report| report.stages.clone())
+    pub(crate) fn stages(&mut self) -> &mut Stages {
+        &mut self.report.stages
     }
 
-    /// Counters for the messages of the method, and for the bytes of all methods.
-    fn counters(&self, metrics: &Metrics, direction: Direction) -> (IntCounter, IntCounter) {
-        match direction {
-            Direction::Received => (self.method.messages_received.clone(), metrics.client_received_bytes.clone()),
-            Direction::Sent => (self.method.messages_sent.clone(), metrics.client_sent_bytes.clone()),
-        }
+    fn count_sent(&mut self, data: &[u8]) {
+        let metrics = &self.connection.metrics;
+        metrics.client_sent_bytes.inc_by(data.len() as u64);
+        metrics.grpc.methods[self.method].messages_sent.inc_by(self.sent.count(data));
     }
 
     fn end(&mut self, code: usize) {
-        let Some(report) = self.report.take() else { return };
-        self.method.handled(code).inc();
+        if std::mem::replace(&mut self.has_ended, true) {
+            return;
+        }
+        let ConnectionInfo { metrics, limits, address, .. } = &*self.connection;
+        let method = &metrics.grpc.methods[self.method];
+        method.handled(code).inc();
         let code = Code::from_i32(code as i32);
-        let took = report.end(&self.method, code);
-        if let Some(histogram) = &self.method.handling_seconds {
+        let took = limits.reports.end(&mut self.report, method, address, code);
+        if let Some(histogram) = &method.handling_seconds {
             histogram.observe(took.as_secs_f64());
         }
-        match (self.method.failures.get().and_then(Option::as_ref), code) {
+        match (method.failures.get().and_then(Option::as_ref), code) {
             (None, _) | (_, Code::Ok | Code::Cancelled) => {}
             (Some([send, _]), Code::Unavailable) => send.inc(),
             (Some([_, receive]), _) => receive.inc(),
@@ -131,18 +143,14 @@ impl Drop for Call {
     fn drop(&mut self) {
         // A call counts as timed out after 90 % of its timeout, because the client's timer began
         // earlier. Alerts take that for a failure of the server, so the call must also be slow.
-        let is_late =
-            self.report.as_ref().zip(self.timeout).is_some_and(|(report, timeout)| {
-                report.elapsed() >= timeout / 10 * 9 && report.is_slow(&self.method, clock::now())
+        let is_late = !self.has_ended
+            && self.timeout.is_some_and(|timeout| {
+                let (took, method) =
+                    (clock::now() - self.report.stages.start(), &self.connection.metrics.grpc.methods[self.method]);
+                took >= timeout / 10 * 9 && self.connection.limits.reports.is_slow(method, took)
             });
         self.end(if is_late { Code::DeadlineExceeded as usize } else { CANCELLED });
     }
-}
-
-#[derive(Clone, Copy)]
-enum Direction {
-    Received,
-    Sent,
 }
 
 /// Finds message boundaries in a stream of bytes.
@@ -188,77 +196,62 @@ impl MessageScanner {
     }
 }
 
-struct MessageMetrics {
-    messages: MessageScanner,
-    message_count: IntCounter,
-    byte_count: IntCounter,
-}
-
-impl MessageMetrics {
-    fn new((message_count, byte_count): (IntCounter, IntCounter)) -> Self {
-        Self { messages: MessageScanner::default(), message_count, byte_count }
-    }
-
-    fn count(&mut self, data: &Bytes) {
-        self.byte_count.inc_by(data.remaining() as u64);
-        self.message_count.inc_by(self.messages.count(data));
-    }
-}
-
 /// The body of a request. Counts messages while they are read, and cancels requests that do not
 /// arrive completely (see [`unfinished_requests`](super::unfinished_requests)).
 ///
 /// If the method takes a single message, the body must end with it. Any further byte ends the call
 /// with an error.
-pub(crate) struct RequestBody<B = CallBody> {
-    inner: B,
-    tally: Option<MessageMetrics>,
+pub(crate) struct RequestBody {
+    inner: CallBody,
+    pub connection: Arc<ConnectionInfo>,
+    /// Whether the request came from the client itself, and not through the JSON gateway.
+    is_direct: bool,
+    /// The number of the method in the metrics, and its messages so far. `None` if nothing is counted.
+    tally: Option<(usize, MessageScanner)>,
     /// The method takes a single message. It is complete at the end of the body.
     is_single: bool,
     /// Bytes of the headers, and of the message that is arriving.
     header_bytes: usize,
     message_bytes: usize,
     /// Set while the request waits for the rest of a message.
-    waiting: Option<UnfinishedRequest>,
-    unfinished: Arc<UnfinishedRequests>,
+    waiting: Option<Box<UnfinishedRequest>>,
 }
 
-impl<B> RequestBody<B> {
+impl RequestBody {
     /// Wraps the body of a request. Without a `call`, nothing is counted.
-    pub(crate) fn new(
-        inner: B,
-        headers: &HeaderMap,
-        call: Option<&Call>,
-        metrics: &Metrics,
-        unfinished: &Arc<UnfinishedRequests>,
-    ) -> Self {
+    pub(crate) fn new(inner: CallBody, headers: &HeaderMap, call: Option<&Call>, connection: &Arc<ConnectionInfo>) -> Self {
+        let kind = call.map(|call| connection.metrics.grpc.methods[call.method].kind);
         Self {
+            is_direct: matches!(inner, Either::Left(_)),
             inner,
-            tally: call.map(|call| MessageMetrics::new(call.counters(metrics, Direction::Received))),
-            is_single: call.is_none_or(|call| matches!(call.method.kind, CallKind::Unary | CallKind::ServerStream)),
+            connection: Arc::clone(connection),
+            tally: call.map(|call| (call.method, MessageScanner::default())),
+            is_single: kind.is_none_or(|kind| matches!(kind, CallKind::Unary | CallKind::ServerStream)),
             header_bytes: headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum(),
             message_bytes: 0,
             waiting: None,
-            unfinished: Arc::clone(unfinished),
         }
+    }
+
+    /// Returns the certificate that may identify the user. Through the JSON gateway, none does.
+    pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
+        self.connection.certificate.as_ref().filter(|_| self.is_direct)
+    }
+
+    /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
+    pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
+        let (connection, is_direct) = (Arc::clone(&self.connection), self.is_direct);
+        let inner = Either::Right(Either::Right(Decompressed::new(self, bytes_max).boxed_unsync()));
+        Self { inner, connection, is_direct, tally: None, is_single: false, header_bytes: 0, message_bytes: 0, waiting: None }
     }
 
     /// Whether the request waits for the rest of a message.
     fn is_incomplete(&self) -> bool {
-        self.is_single || self.tally.as_ref().is_some_and(|tally| tally.messages.is_inside())
+        self.is_single || self.tally.as_ref().is_some_and(|(_, messages)| messages.is_inside())
     }
 }
 
-impl RequestBody {
-    /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
-    pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
-        let unfinished = Arc::clone(&self.unfinished);
-        let inner = Either::Right(Either::Right(Decompressed::new(self, bytes_max).boxed_unsync()));
-        Self { inner, tally: None, is_single: false, header_bytes: 0, message_bytes: 0, waiting: None, unfinished }
-    }
-}
-
-impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for RequestBody<B> {
+impl Body for RequestBody {
     type Data = Bytes;
     type Error = StdError;
 
@@ -267,58 +260,50 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for RequestBody<
         let frame = match Pin::new(&mut this.inner).poll_frame(cx) {
             Poll::Ready(frame) => frame,
             Poll::Pending if this.is_incomplete() => {
-                let waiting = this.waiting.get_or_insert_with(|| this.unfinished.add());
+                let waiting = this.waiting.get_or_insert_with(|| Box::new(this.connection.limits.unfinished.add()));
                 let cancelled = waiting.poll_cancelled(this.header_bytes + this.message_bytes, cx);
                 return cancelled.map(|status| Some(Err(status.into())));
             }
             Poll::Pending => return Poll::Pending,
         };
         if let Some(data) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
-            if let Some(tally) = &mut this.tally {
-                tally.count(data);
-                if this.is_single && tally.messages.has_data_after_first() {
+            if let Some((method, messages)) = &mut this.tally {
+                let metrics = &this.connection.metrics;
+                metrics.client_received_bytes.inc_by(data.len() as u64);
+                metrics.grpc.methods[*method].messages_received.inc_by(messages.count(data));
+                if this.is_single && messages.has_data_after_first() {
                     let status = Status::internal("quorate: the method takes one message, but the request has more data");
                     return Poll::Ready(Some(Err(status.into())));
                 }
             }
             this.message_bytes += data.len();
         }
-        let has_ended = frame.is_none() || this.inner.is_end_stream();
-        if has_ended || !this.is_incomplete() {
+        if frame.is_none() || !this.is_incomplete() || this.waiting.is_some() && this.inner.is_end_stream() {
             this.message_bytes = 0;
             this.waiting = None;
         }
-        Poll::Ready(frame.map(|frame| frame.map_err(Into::into)))
+        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
         self.inner.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.inner.size_hint()
     }
 }
 
 /// The body of a response. Counts messages while they are sent.
 pub(crate) struct ResponseBody<B> {
     inner: B,
-    /// In a box, because a response is moved many times.
-    counting: Option<Box<(Call, MessageMetrics)>>,
+    call: Option<Box<Call>>,
 }
 
 impl<B> ResponseBody<B> {
     /// Wraps the body of a response. `headers` contain the status code if the call failed at once
     /// and has no body.
-    pub(crate) fn new(inner: B, headers: &HeaderMap, call: Option<Call>, metrics: &Metrics) -> Self {
-        let counting = call.map(|mut call| {
-            if let Some(code) = code_in(headers) {
-                call.end(code);
-            }
-            let counters = call.counters(metrics, Direction::Sent);
-            Box::new((call, MessageMetrics::new(counters)))
-        });
-        Self { inner, counting }
+    pub(crate) fn new(inner: B, headers: &HeaderMap, mut call: Option<Box<Call>>) -> Self {
+        if let Some((call, code)) = call.as_mut().zip(code_in(headers)) {
+            call.end(code);
+        }
+        Self { inner, call }
     }
 }
 
@@ -328,9 +313,9 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(cx));
-        if let (Some(Ok(frame)), Some((call, tally))) = (&frame, self.counting.as_deref_mut()) {
+        if let (Some(Ok(frame)), Some(call)) = (&frame, &mut self.call) {
             if let Some(data) = frame.data_ref() {
-                tally.count(data);
+                call.count_sent(data);
             } else if let Some(code) = frame.trailers_ref().and_then(code_in) {
                 call.end(code);
             }
@@ -356,10 +341,34 @@ mod tests {
     use std::task::Waker;
 
     use super::*;
+    use crate::{
+        config::ServerConfig,
+        listener::limits::ConnectionLimits,
+        server::{ResponseBudget, metrics::Metrics},
+    };
 
-    fn begin(metrics: &Metrics, path: &str) -> Option<Call> {
-        let reports = Arc::new(CallReports::new(Duration::MAX, Duration::MAX, None));
-        Call::begin(metrics, &reports, &Request::post(path).body(()).unwrap())
+    /// Returns a connection on which calls are slow after this time.
+    fn connection(slow_after: Duration) -> Arc<ConnectionInfo> {
+        let config = ServerConfig { warning_unary_request_duration: slow_after, ..ServerConfig::default() };
+        let limits = ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0);
+        Arc::new(ConnectionInfo {
+            address: "client".into(),
+            source: Default::default(),
+            usage: limits.connections.add().0,
+            after_upgrade: Default::default(),
+            calls: None,
+            certificate: None,
+            metrics: Arc::new(Metrics::new(&methods(), false)),
+            limits,
+        })
+    }
+
+    fn begin(connection: &Arc<ConnectionInfo>, path: &str) -> Option<Box<Call>> {
+        Call::begin(connection, &Request::post(path).body(()).unwrap())
+    }
+
+    fn ended(connection: &ConnectionInfo, path: &str, code: usize) -> u64 {
+        connection.metrics.grpc.of(path).handled(code).get()
     }
 
     #[test]
@@ -374,13 +383,12 @@ mod tests {
 
     #[test]
     fn data_after_a_single_message_is_refused() {
-        let metrics = Metrics::new(&methods(), false);
-        let unfinished = Arc::new(UnfinishedRequests::new(1 << 20));
+        let connection = connection(Duration::MAX);
         let read = |path: &str, frames: &[&'static [u8]]| {
-            let call = begin(&metrics, path);
+            let call = begin(&connection, path);
             let frames: Vec<_> = frames.iter().map(|data| Ok::<_, Status>(Frame::data(Bytes::from_static(data)))).collect();
-            let inner = http_body_util::StreamBody::new(tokio_stream::iter(frames));
-            let mut body = RequestBody::new(inner, &HeaderMap::new(), call.as_ref(), &metrics, &unfinished);
+            let inner = Either::Right(Either::Right(http_body_util::StreamBody::new(tokio_stream::iter(frames)).boxed_unsync()));
+            let mut body = RequestBody::new(inner, &HeaderMap::new(), call.as_deref(), &connection);
             let mut taken = 0;
             while let Poll::Ready(Some(frame)) = Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop())) {
                 let Ok(frame) = frame else { return Err(taken) };
@@ -413,15 +421,15 @@ mod tests {
 
     #[test]
     fn call_is_counted_once_and_a_dropped_call_as_cancelled() {
-        let metrics = Metrics::new(&methods(), false);
-        let ended = |code| metrics.grpc.find("/etcdserverpb.KV/Put").unwrap().handled(code).get();
-        let mut call = begin(&metrics, "/etcdserverpb.KV/Put").unwrap();
+        let connection = connection(Duration::MAX);
+        let ended = |code| ended(&connection, "/etcdserverpb.KV/Put", code);
+        let mut call = begin(&connection, "/etcdserverpb.KV/Put").unwrap();
         call.end(0);
         call.end(5);
         drop(call);
-        drop(begin(&metrics, "/etcdserverpb.KV/Put"));
+        drop(begin(&connection, "/etcdserverpb.KV/Put"));
         assert_eq!((ended(0), ended(5), ended(CANCELLED)), (1, 0, 1));
-        assert!(begin(&metrics, "/nope").is_none());
+        assert!(begin(&connection, "/nope").is_none());
     }
 
     #[test]
@@ -433,9 +441,9 @@ mod tests {
             ("/etcdserverpb.Watch/Watch", Duration::ZERO, "1n", Code::Cancelled),
             ("/v3lockpb.Lock/Lock", Duration::ZERO, "1n", Code::Cancelled),
         ] {
-            let (metrics, reports) = (Metrics::new(&methods(), false), Arc::new(CallReports::new(slow_after, slow_after, None)));
-            drop(Call::begin(&metrics, &reports, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
-            assert_eq!(metrics.grpc.find(path).unwrap().handled(code as usize).get(), 1, "{path} {slow_after:?} {timeout}");
+            let connection = connection(slow_after);
+            drop(Call::begin(&connection, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
+            assert_eq!(ended(&connection, path, code as usize), 1, "{path} {slow_after:?} {timeout}");
         }
     }
 }

@@ -1,9 +1,6 @@
 //! Reports calls when they end: slow ones to the log, and sampled ones as [`traces`](super::traces).
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use tonic::Code;
@@ -36,9 +33,6 @@ pub(crate) struct CallReports {
 
 /// The report of a call in progress.
 pub(crate) struct CallReport {
-    reports: Arc<CallReports>,
-    client: Arc<str>,
-    start: Instant,
     pub stages: Stages,
     span: Option<Box<CallSpan>>,
 }
@@ -49,67 +43,61 @@ impl CallReports {
     }
 
     /// Begins the report of a call from the address `client`.
-    pub(crate) fn begin(self: &Arc<Self>, method: &MethodMetrics, headers: &HeaderMap, client: Arc<str>) -> CallReport {
-        let span = self.traces.as_ref().and_then(|traces| traces.begin(&method.name, headers, &client)).map(Box::new);
-        let start = clock::now();
-        CallReport { reports: Arc::clone(self), client, start, stages: Stages::new(start), span }
-    }
-}
-
-impl CallReport {
-    pub(crate) fn elapsed(&self) -> Duration {
-        clock::now() - self.start
+    pub(crate) fn begin(&self, method: &MethodMetrics, headers: &HeaderMap, client: &str) -> CallReport {
+        let span = self.traces.as_ref().and_then(|traces| traces.begin(&method.name, headers, client)).map(Box::new);
+        CallReport { stages: Stages::new(clock::now()), span }
     }
 
-    /// Whether the call has taken too long by now. Streams and calls that wait for other clients
-    /// are never slow.
-    pub(crate) fn is_slow(&self, method: &MethodMetrics, now: Instant) -> bool {
-        method.kind == CallKind::Unary
-            && now - self.start > self.reports.slow_after
-            && !WAITING_METHODS.contains(&method.name.as_str())
+    /// Whether a call has taken too long. Streams and calls that wait for other clients are never slow.
+    pub(crate) fn is_slow(&self, method: &MethodMetrics, took: Duration) -> bool {
+        method.kind == CallKind::Unary && took > self.slow_after && !WAITING_METHODS.contains(&method.name.as_str())
     }
 
-    /// Reports the end of the call, and returns how long it took.
-    pub(crate) fn end(mut self, method: &MethodMetrics, code: Code) -> Duration {
-        let (end, is_unary) = (clock::now(), method.kind == CallKind::Unary);
-        if let Some(span) = self.span.take() {
-            span.end(code, &if is_unary { self.stages.durations(end) } else { Vec::new() });
+    /// Reports the end of a call, and returns how long it took.
+    pub(crate) fn end(
+        &self,
+        CallReport { stages, span }: &mut CallReport,
+        method: &MethodMetrics,
+        client: &str,
+        code: Code,
+    ) -> Duration {
+        let end = clock::now();
+        let took = end - stages.start();
+        if let Some(span) = span.take() {
+            span.end(code, &if method.kind == CallKind::Unary { stages.durations(end) } else { Vec::new() });
         }
-        if self.is_slow(method, end) {
-            self.log_slow(&method.name, code, end);
+        if self.is_slow(method, took) {
+            self.log_slow(&method.name, client, code, took, &stages.durations(end));
         }
-        if end - self.start > self.reports.slow_read_after {
-            self.log_slow_read(&method.name, end);
+        if took > self.slow_read_after {
+            self.log_slow_read(&method.name, client, took, &stages.durations(end));
         }
-        end - self.start
+        took
     }
 
     /// Logs a slow call if it is a range or a transaction that only reads.
-    fn log_slow_read(&self, method: &str, end: Instant) {
+    fn log_slow_read(&self, method: &str, client: &str, took: Duration, stages: &[(Stage, Duration)]) {
         let prefix = match method {
             "etcdserverpb.KV/Range" => "read-only range ",
-            "etcdserverpb.KV/Txn" if self.stages.durations(end).iter().any(|(stage, _)| *stage == Stage::Read) => {
-                "read-only txn "
-            }
+            "etcdserverpb.KV/Txn" if stages.iter().any(|(stage, _)| *stage == Stage::Read) => "read-only txn ",
             _ => return,
         };
-        let Some(left_out) = self.reports.read_lines.admit() else { return };
-        let (took, expected, client) = (end - self.start, self.reports.slow_read_after, &*self.client);
+        let Some(left_out) = self.read_lines.admit() else { return };
+        let expected = self.slow_read_after;
         tracing::warn!(?took, "expected-duration" = ?expected, prefix, "remote-addr" = client, left_out, "apply request took too long");
     }
 
     /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.
-    fn log_slow(&self, method: &str, code: Code, end: Instant) {
-        let Some(left_out) = self.reports.lines.admit() else { return };
-        let stages = self.stages.durations(end);
+    fn log_slow(&self, method: &str, client: &str, code: Code, took: Duration, stages: &[(Stage, Duration)]) {
+        let Some(left_out) = self.lines.admit() else { return };
         let slowest = stages.iter().max_by_key(|(_, took)| *took).map(|(stage, _)| stage.name());
         let stages: Vec<_> = stages.iter().map(|(stage, took)| format!("{} {took:.1?}", stage.name())).collect();
         tracing::warn!(
-            "remote-addr" = &*self.client,
+            "remote-addr" = client,
             method = format!("/{method}"),
             ?code,
-            took = ?(end - self.start),
-            expected = ?self.reports.slow_after,
+            ?took,
+            expected = ?self.slow_after,
             "slowest-stage" = slowest,
             stages = stages.join(", "),
             left_out,

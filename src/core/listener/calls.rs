@@ -8,7 +8,6 @@
 
 use std::{
     collections::VecDeque,
-    fmt,
     pin::{Pin, pin},
     sync::{
         Arc,
@@ -19,7 +18,6 @@ use std::{
 };
 
 use futures_util::future::{BoxFuture, poll_fn};
-use hyper::rt::Executor;
 use parking_lot::Mutex;
 use tokio::task::{coop::unconstrained, yield_now};
 
@@ -32,7 +30,7 @@ const IDLE_SLOTS_MAX: usize = 256;
 /// The slot of the connection itself.
 const CONNECTION: usize = 0;
 
-/// The queue of a connection's work. hyper adds the new calls.
+/// The queue of a connection's work.
 #[derive(Clone, Default)]
 pub(crate) struct CallQueue(Arc<Mutex<Queue>>);
 
@@ -51,6 +49,11 @@ enum Work {
 }
 
 impl CallQueue {
+    /// Adds a call, or other work that ends with the connection.
+    pub(crate) fn add(&self, call: impl Future<Output = ()> + Send + 'static) {
+        self.push(Work::Begin(Box::pin(call)));
+    }
+
     fn push(&self, work: Work) {
         let mut queue = self.0.lock();
         if queue.is_closed {
@@ -69,18 +72,6 @@ impl CallQueue {
         let work = queue.work.pop_front();
         queue.task = work.is_none().then(|| task.clone());
         work
-    }
-}
-
-impl fmt::Debug for CallQueue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CallQueue").finish_non_exhaustive()
-    }
-}
-
-impl<F: Future<Output = ()> + Send + 'static> Executor<F> for CallQueue {
-    fn execute(&self, call: F) {
-        self.push(Work::Begin(Box::pin(call)));
     }
 }
 
@@ -119,7 +110,7 @@ pub(super) struct WithCalls<'a, C> {
 }
 
 impl<'a, C: Future> WithCalls<'a, C> {
-    /// `queue` must be the executor of `connection`.
+    /// `connection` must add its calls to `queue`.
     pub(super) fn new(connection: Pin<&'a mut C>, queue: CallQueue) -> Self {
         let mut new = Self { connection, queue, slots: Vec::new(), free: Vec::new() };
         new.add_slot();
@@ -203,22 +194,22 @@ mod tests {
     #[tokio::test]
     async fn calls_run_beside_their_connection_and_end_with_it() {
         let (queue, (end, ended), (left, cancelled)) = (CallQueue::default(), oneshot::channel(), oneshot::channel::<()>());
-        queue.execute(async move {
+        queue.add(async move {
             let _left = left;
             std::future::pending::<()>().await;
         });
-        queue.execute(async move { end.send(tokio::task::spawn_blocking(|| 7).await.unwrap()).unwrap() });
+        queue.add(async move { end.send(tokio::task::spawn_blocking(|| 7).await.unwrap()).unwrap() });
         assert_eq!(WithCalls::new(pin!(ended), queue.clone()).await, Ok(7));
         cancelled.await.unwrap_err();
         let (late, refused) = oneshot::channel::<()>();
-        queue.execute(async move { late.send(()).unwrap() });
+        queue.add(async move { late.send(()).unwrap() });
         refused.await.unwrap_err();
     }
 
     #[tokio::test]
     async fn connection_that_always_has_work_lets_other_tasks_run() {
         let (queue, (end, ended)) = (CallQueue::default(), oneshot::channel());
-        queue.execute(poll_fn(|cx| {
+        queue.add(poll_fn(|cx| {
             cx.waker().wake_by_ref();
             Poll::Pending
         }));

@@ -2,13 +2,19 @@
 
 use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
+use http::Extensions;
 use parking_lot::Mutex;
 
-use super::{calls::CallQueue, connections::ConnectionUsage};
-use crate::security::users::Source;
+use super::{calls::CallQueue, connections::ConnectionUsage, limits::ConnectionLimits};
+use crate::{
+    security::{tls::PeerCertificate, users::Source},
+    server::metrics::Metrics,
+};
 
 /// Information about a connection that does not depend on its requests.
-#[derive(Debug)]
+///
+/// Calls reach what all connections share through it. So they change only its reference count, which
+/// stays in the cache of one core.
 pub(crate) struct ConnectionInfo {
     /// The client's address, for logs.
     pub address: Arc<str>,
@@ -19,6 +25,28 @@ pub(crate) struct ConnectionInfo {
     pub after_upgrade: AfterUpgrade,
     /// Runs work in the task of the connection. `None` in HTTP/1.
     pub calls: Option<CallQueue>,
+    /// The client's verified certificate, if its name may identify a user.
+    pub certificate: Option<PeerCertificate>,
+    pub metrics: Arc<Metrics>,
+    pub limits: ConnectionLimits,
+}
+
+impl fmt::Debug for ConnectionInfo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ConnectionInfo").field("address", &self.address).finish_non_exhaustive()
+    }
+}
+
+/// Adds the client's connection and certificate to a request, for handlers that look for them there.
+pub(crate) fn add_connection(
+    extensions: &mut Extensions,
+    connection: &Arc<ConnectionInfo>,
+    certificate: Option<&PeerCertificate>,
+) {
+    extensions.insert(Arc::clone(connection));
+    if let Some(certificate) = certificate {
+        extensions.insert(certificate.clone());
+    }
 }
 
 /// Work that continues on a connection after its last HTTP request has changed the protocol. The
@@ -35,11 +63,5 @@ impl AfterUpgrade {
 
     pub(super) fn take(&self) -> Option<UpgradedWork> {
         self.0.lock().take()
-    }
-}
-
-impl fmt::Debug for AfterUpgrade {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("AfterUpgrade").field(&self.0.lock().is_some()).finish()
     }
 }

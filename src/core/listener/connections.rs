@@ -22,7 +22,7 @@ use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::sleep};
 
-use crate::server::{BudgetCharge, ReadShare, ResponseBudget, WriteQueue};
+use crate::server::{ReadShare, ResponseBudget, WriteQueue};
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -239,13 +239,14 @@ impl ConnectionUsage {
 
     /// Counts a part of a response until the client has read it.
     pub(crate) fn count_unread(self: &Arc<Self>, data: Bytes) -> UnreadData {
-        UnreadData { _charge: self.charge(data.len() + RESPONSE_BYTES), data, usage: Arc::clone(self) }
+        UnreadData { charge: Some(self.charge(data.len() + RESPONSE_BYTES)), data }
     }
 
     /// Counts memory for responses until the result is dropped.
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> UnreadCharge {
         self.unread_bytes.fetch_add(bytes, Ordering::Relaxed);
-        UnreadCharge { bytes, usage: Arc::clone(self), _charge: self.shared.budget.charge(bytes) }
+        self.shared.budget.add_unread(bytes);
+        UnreadCharge { bytes, usage: Arc::clone(self) }
     }
 }
 
@@ -253,20 +254,20 @@ impl ConnectionUsage {
 pub(crate) struct UnreadCharge {
     bytes: usize,
     usage: Arc<ConnectionUsage>,
-    _charge: BudgetCharge,
 }
 
 impl Drop for UnreadCharge {
     fn drop(&mut self) {
         self.usage.unread_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.usage.shared.budget.remove_unread(self.bytes);
     }
 }
 
 /// A part of a response. The HTTP library drops it when the client has read it.
+#[derive(Default)]
 pub(crate) struct UnreadData {
     data: Bytes,
-    usage: Arc<ConnectionUsage>,
-    _charge: UnreadCharge,
+    charge: Option<UnreadCharge>,
 }
 
 impl Buf for UnreadData {
@@ -280,7 +281,9 @@ impl Buf for UnreadData {
 
     fn advance(&mut self, bytes: usize) {
         self.data.advance(bytes);
-        self.usage.read_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        if let Some(charge) = &self.charge {
+            charge.usage.read_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        }
     }
 }
 

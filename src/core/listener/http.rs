@@ -20,9 +20,9 @@ use http::{
     header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS},
 };
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
-use hyper::body::Incoming;
 
 use super::{body::BoxError, gzip::encode_page, paths::unescaped_path};
+use crate::listener::body::Incoming;
 use crate::{peer::version_page, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.

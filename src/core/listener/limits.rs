@@ -2,16 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use hyper::server::conn::http2;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
-    call_reports::CallReports, calls::CallQueue, connections::Connections, host_whitelist::HostWhitelist,
-    rejections::RejectionLog, traces::Traces, unfinished_requests::UnfinishedRequests,
+    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
+    unfinished_requests::UnfinishedRequests,
 };
 use crate::{
     config::ServerConfig,
-    http_limits::http2_server,
     peer::AcceptLimits,
     security::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
     server::{
@@ -43,9 +41,9 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
-    streams_max: u32,
+    pub(super) streams_max: u32,
     /// The interval and the timeout of pings.
-    pings: (Duration, Duration),
+    pub(super) pings: (Duration, Duration),
     pub(super) rejections: Arc<RejectionLog>,
     pub(super) handshakes: Arc<Handshakes>,
     pub(super) hosts: Arc<HostWhitelist>,
@@ -77,11 +75,6 @@ impl ConnectionLimits {
             connections: Arc::new(Connections::new(budget, calls_bytes)),
             pass_certificate: config.client_tls.client_cert_auth,
         }
-    }
-
-    /// Returns the settings for an HTTP/2 connection whose calls go to `calls`.
-    pub(super) fn http2(&self, calls: CallQueue) -> http2::Builder<CallQueue> {
-        http2_server(calls, Some(self.streams_max), self.pings.0, self.pings.1)
     }
 
     /// Sends sampled calls to `traces`.

@@ -3,6 +3,7 @@
 //! ```text
 //! limits       wait for a free slot
 //! accept       accept, TLS handshake, run HTTP/1 or HTTP/2
+//! http2        begin the calls of an HTTP/2 connection, send their responses
 //! calls        run the calls of an HTTP/2 connection in its task
 //! socket       detect the protocol, pace the reads
 //! authority    replace an `:authority` that the library would refuse
@@ -38,6 +39,7 @@ pub(crate) mod grpc_timeout;
 pub(crate) mod gzip;
 mod host_whitelist;
 pub(crate) mod http;
+mod http2;
 pub(crate) mod limits;
 pub(crate) mod origins;
 pub(crate) mod paths;

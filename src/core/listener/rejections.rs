@@ -19,13 +19,16 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Describes the error that ended a connection, if the client violated the protocol or one of its
 /// limits. Broken connections do not count.
-pub fn protocol_violation(error: &hyper::Error) -> Option<String> {
-    let causes = || successors(Some(error as &dyn Error), |&cause| cause.source());
-    let is_violation = match causes().find_map(|cause| cause.downcast_ref::<io::Error>()) {
-        Some(cause) => cause.kind() == io::ErrorKind::InvalidData,
-        None => {
+pub fn protocol_violation(error: &(dyn Error + 'static)) -> Option<String> {
+    let causes = || successors(Some(error), |&cause| cause.source());
+    let of_system =
+        causes().find_map(|cause| cause.downcast_ref::<io::Error>().or_else(|| cause.downcast_ref::<h2::Error>()?.get_io()));
+    let is_violation = match (of_system, error.downcast_ref::<hyper::Error>()) {
+        (Some(cause), _) => cause.kind() == io::ErrorKind::InvalidData,
+        (None, Some(error)) => {
             !(error.is_closed() || error.is_incomplete_message() || error.is_canceled() || error.is_timeout() || error.is_user())
         }
+        (None, None) => true,
     };
     is_violation.then(|| causes().map(ToString::to_string).collect::<Vec<_>>().join(": "))
 }

@@ -8,28 +8,29 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::{FutureExt, future};
-use http::{HeaderMap, Request, Response, header::CONTENT_TYPE};
+use futures_util::{
+    FutureExt,
+    future::{self, BoxFuture},
+};
+use http::{
+    HeaderMap, Request, Response, Version,
+    header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, TRANSFER_ENCODING, UPGRADE},
+};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{Either, Full};
-use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tonic::Status;
 use tower_service::Service;
 
 use super::{
-    body::{BoxError, CallBody, OutgoingBody},
+    body::{BoxError, CallBody, Incoming, OutgoingBody},
     call_metrics::{Call, RequestBody, ResponseBody},
-    connection_info::ConnectionInfo,
+    connection_info::{ConnectionInfo, add_connection},
     connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
     http::{Body as HttpBody, HttpHandler},
-    limits::ConnectionLimits,
     socket::CallCount,
 };
-use crate::{
-    security::tls::PeerCertificate,
-    server::{Stages, metrics::Metrics},
-};
+use crate::clock;
 
 /// A body of at least this size counts as unread as soon as it exists. A smaller one counts only
 /// when the HTTP library takes it, which is soon.
@@ -51,103 +52,104 @@ pub(crate) struct RequestHandler<G, H> {
     pub serves: Serves,
     pub grpc: Mutex<G>,
     pub http: Mutex<H>,
-    pub metrics: Arc<Metrics>,
-    pub limits: ConnectionLimits,
     pub is_tls: bool,
-    pub certificate: Option<PeerCertificate>,
-    /// Attached to every request.
     pub connection: Arc<ConnectionInfo>,
 }
 
 impl<G, GB, H> RequestHandler<G, H>
 where
-    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible>,
+    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible, Future: Unpin>,
     GB: OutgoingBody,
     H: HttpHandler,
 {
-    pub(crate) async fn handle(
-        self: Arc<Self>,
-        request: Request<Incoming>,
-        short_call: Option<CallCount>,
-    ) -> Result<Response<CountedBody<GB>>, Infallible> {
-        let usage = Arc::clone(&self.connection.usage);
-        let Some(call) = usage.begin_call() else {
-            let refused = Status::resource_exhausted("quorate: this connection has too many calls in progress").into_http();
-            return Ok(refused.map(|body| CountedBody {
-                body: Either::Right(Either::Left(body)),
-                usage,
-                held: None,
-                _call: None,
-                _short_call: short_call,
-            }));
-        };
-        let response = self.route(request).await;
-        Ok(response.map(|body| CountedBody {
-            held: held(&body, &usage),
-            body,
-            usage,
-            _call: Some(call),
-            _short_call: short_call,
-        }))
-    }
-
     /// Passes a request to the gRPC services or the HTTP endpoints.
     ///
     /// This is no async function, because its future would keep a copy of the request. The future
     /// of each request is moved several times, so its size matters.
-    fn route(&self, mut request: Request<Incoming>) -> impl Future<Output = Response<Either<ResponseBody<GB>, HttpBody>>> {
-        if let Some(certificate) = &self.certificate {
-            request.extensions_mut().insert(certificate.clone());
-        }
+    pub(crate) fn handle(
+        &self,
+        request: Request<Incoming>,
+        short_call: Option<CallCount>,
+    ) -> impl Future<Output = Response<CountedBody<GB>>> + Unpin + use<G, GB, H> {
+        let usage = Arc::clone(&self.connection.usage);
+        let call = usage.begin_call();
         let to_grpc = match self.serves {
             Serves::GrpcAndHttp => is_grpc(request.version(), request.headers()),
             Serves::Grpc => true,
             Serves::Http => false,
         };
-        request.extensions_mut().insert(Arc::clone(&self.connection));
-        if to_grpc {
-            let response = call_grpc(&self.grpc, &self.metrics, &self.limits, request.map(Either::Left));
-            return response.map(|response| response.map(Either::Left)).left_future();
-        }
-        let response = match self.refuse_host(&request) {
-            Some(refused) => future::ready(refused.map(Either::Left)).boxed(),
-            None => self.http.lock().clone().handle(request).boxed(),
+        let response = if call.is_some() && to_grpc {
+            call_grpc(&self.grpc, &self.connection, request.map(Either::Left))
+                .map(|response| response.map(Either::Left))
+                .left_future()
+        } else {
+            self.call_http(request, call.is_some()).map(|response| response.map(Either::Right)).right_future()
         };
-        response.map(|response| response.map(Either::Right)).right_future()
+        response.map(move |response| {
+            response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: call, _short_call: short_call })
+        })
+    }
+
+    /// Passes a request to the HTTP endpoints, unless the connection has too many calls.
+    fn call_http(&self, mut request: Request<Incoming>, is_admitted: bool) -> BoxFuture<'static, Response<HttpBody>> {
+        let refused = if is_admitted {
+            self.refuse_host(&request)
+        } else {
+            Some(Status::resource_exhausted("quorate: this connection has too many calls in progress").into_http())
+        };
+        let is_http2 = request.version() == Version::HTTP_2;
+        add_connection(request.extensions_mut(), &self.connection, self.connection.certificate.as_ref());
+        let response = match refused {
+            Some(refused) => future::ready(refused.map(Either::Left)).left_future(),
+            None => self.http.lock().clone().handle(request).right_future(),
+        };
+        response.map(move |response| if is_http2 { for_http2(response) } else { response }).boxed()
     }
 
     /// Checks the host name of a plain HTTP request. With TLS, the certificate ensures it.
     fn refuse_host(&self, request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
-        if self.is_tls { None } else { self.limits.hosts.refuse(request) }
+        if self.is_tls { None } else { self.connection.limits.hosts.refuse(request) }
     }
 }
 
 /// Whether a request is gRPC. Only HTTP/2 carries it.
-fn is_grpc(version: http::Version, headers: &HeaderMap) -> bool {
-    version == http::Version::HTTP_2
+fn is_grpc(version: Version, headers: &HeaderMap) -> bool {
+    version == Version::HTTP_2
         && headers.get(CONTENT_TYPE).is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// Adds the header fields that hyper adds in HTTP/1, and removes those that HTTP/2 forbids.
+fn for_http2(mut response: Response<HttpBody>) -> Response<HttpBody> {
+    let length = response.body().size_hint().exact().filter(|length| *length > 0);
+    let headers = response.headers_mut();
+    [CONNECTION, TRANSFER_ENCODING, UPGRADE].into_iter().for_each(|name| drop(headers.remove(name)));
+    headers.extend(length.map(|length| (CONTENT_LENGTH, length.into())));
+    headers.insert(DATE, httpdate::fmt_http_date(clock::wall_time()).try_into().expect("a date is ASCII"));
+    response
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
 pub(crate) fn call_grpc<G, GB>(
     grpc: &Mutex<G>,
-    metrics: &Metrics,
-    limits: &ConnectionLimits,
+    connection: &Arc<ConnectionInfo>,
     request: Request<CallBody>,
-) -> impl Future<Output = Response<ResponseBody<GB>>>
+) -> impl Future<Output = Response<ResponseBody<GB>>> + Unpin + use<G, GB>
 where
-    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible>,
+    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible, Future: Unpin>,
 {
-    let counted = Call::begin(metrics, &limits.reports, &request);
-    let stages = counted.as_ref().and_then(Call::stages).unwrap_or_else(Stages::current);
+    let mut counted = Call::begin(connection, &request);
     let (parts, body) = request.into_parts();
-    let body = RequestBody::new(body, &parts.headers, counted.as_ref(), metrics, &limits.unfinished);
-    let response = grpc.lock().call(Request::from_parts(parts, body));
-    stages.record(response).map(move |response| {
-        let Ok(response) = response;
+    let body = RequestBody::new(body, &parts.headers, counted.as_deref(), connection);
+    let mut response = grpc.lock().call(Request::from_parts(parts, body));
+    future::poll_fn(move |cx| {
+        let mut poll = || Pin::new(&mut response).poll(cx);
+        let Ok(response) = ready!(match &mut counted {
+            Some(call) => call.stages().record(poll),
+            None => poll(),
+        });
         let (parts, body) = response.into_parts();
-        let body = ResponseBody::new(body, &parts.headers, counted, metrics);
-        Response::from_parts(parts, body)
+        let body = ResponseBody::new(body, &parts.headers, counted.take());
+        Poll::Ready(Response::from_parts(parts, body))
     })
 }
 

@@ -8,16 +8,18 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use bytes::{Buf, BytesMut};
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
     time::{Sleep, sleep},
 };
 
 use super::authority::{AnyAuthority, PREFACE};
+use crate::clock;
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -46,6 +48,8 @@ pub struct ClientStream<IO> {
     half_close: Option<HalfClose>,
     /// `None` in HTTP/1.
     output: Option<Output>,
+    /// When the client last sent something.
+    pub(super) last_read: Arc<Mutex<Instant>>,
 }
 
 /// Frames that are not written yet.
@@ -147,10 +151,8 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
         }
         let protocol = if first == PREFACE { Protocol::Http2 } else { Protocol::Http1 };
         let input = AnyAuthority::new(&first[..len]);
-        Ok((
-            protocol,
-            Self { io, input, reads: 0, half_close: None, output: (protocol == Protocol::Http2).then(Output::default) },
-        ))
+        let (output, last_read) = ((protocol == Protocol::Http2).then(Output::default), Arc::new(Mutex::new(clock::now())));
+        Ok((protocol, Self { io, input, reads: 0, half_close: None, output, last_read }))
     }
 }
 
@@ -187,6 +189,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         let read = this.input.poll_read(&mut this.io, cx, buffer);
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
         ready!(read)?;
+        *this.last_read.lock() = clock::now();
         if let Some(half_close) = &mut this.half_close
             && buffer.remaining() == before
         {

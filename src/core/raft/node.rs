@@ -23,7 +23,7 @@ use std::{
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 use raft::{
-    Config, RawNode, ReadOnlyOption, SnapshotStatus, StateRole,
+    Config, ProgressState, RawNode, ReadOnlyOption, SnapshotStatus, StateRole,
     eraftpb::{Entry, EntryType, Message, MessageType},
 };
 
@@ -359,7 +359,11 @@ impl Node {
         while self.unsynced.front().is_some_and(|&waiting| waiting <= number) {
             self.unsynced.pop_front();
         }
-        self.raw.mut_store().persisted(number);
+        let raft = &self.raw.raft;
+        let followers =
+            raft.prs().iter().filter(|(_, peer)| raft.state == StateRole::Leader && peer.state == ProgressState::Replicate);
+        let needed = followers.map(|(_, peer)| peer.matched).fold(self.applied, u64::min);
+        self.raw.mut_store().persisted(number, needed);
         self.on_persist(number);
         while self.held.front().is_some_and(|held| held.after <= number) {
             let held = self.held.pop_front().expect("just seen");

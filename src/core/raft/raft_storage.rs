@@ -27,6 +27,9 @@ use super::{
 /// messages must not wait for them.
 const SENT_PER_TURN: u64 = 2 * 1024 * 1024;
 
+/// Entries that no member seems to need may take this part of the window, for a new leader or a retry.
+const UNNEEDED_PART: usize = 128;
+
 /// Implements [`Storage`] over a [`LogStore`].
 pub(super) struct RaftStorage {
     log: Arc<dyn LogStore>,
@@ -107,13 +110,16 @@ impl RaftStorage {
         self.unwritten.push_back((number, point.index + 1));
     }
 
-    /// Records that writes up to `number` are durable, and shrinks the window to its limit.
-    pub(crate) fn persisted(&mut self, number: u64) {
+    /// Records that writes up to `number` are durable, and shrinks the window. Entries below `needed`
+    /// are applied, and all active followers have them.
+    pub(crate) fn persisted(&mut self, number: u64, needed: u64) {
         while self.unwritten.front().is_some_and(|&(waiting, _)| waiting <= number) {
             self.unwritten.pop_front();
         }
         let evictable = self.unwritten.iter().map(|&(_, first)| first).min().unwrap_or(u64::MAX);
-        while self.window_bytes > self.window_bytes_max && self.window.front().is_some_and(|entry| entry.index < evictable) {
+        while let Some(index) = self.window.front().map(|entry| entry.index).filter(|index| *index < evictable)
+            && self.window_bytes > self.window_bytes_max / if index < needed { UNNEEDED_PART } else { 1 }
+        {
             self.pop_front();
         }
     }

@@ -29,7 +29,12 @@ use super::{
     metrics::{Metrics, requests::Stage},
     unavailable::Unavailable,
 };
-use crate::{clock::Clock, limits, peer::SharedTransport, security::users::Authenticator};
+use crate::{
+    clock::{self, Clock},
+    limits,
+    peer::SharedTransport,
+    security::users::Authenticator,
+};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Proposal, Reply, SharedState},
@@ -124,6 +129,7 @@ impl Deref for ServerHandle {
 
 impl ServerHandle {
     pub fn new(parts: ServerParts) -> Self {
+        parts.progress.set_role(&parts.state.members.read(), parts.identity.member_id);
         Self(Arc::new(parts))
     }
 
@@ -147,7 +153,7 @@ impl ServerHandle {
         queue: Option<&WriteQueue>,
         mut command: Command,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
-        let timer = self.metrics.time_request(command.name());
+        let timer = self.metrics.time_request(command.name(), Stage::Admission.begin());
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
@@ -176,7 +182,7 @@ impl ServerHandle {
             }
             self.node.queue_proposal(id, data)
         };
-        let mut outcome = self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded());
+        let mut outcome = self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded(clock::now()));
         if let (Some(nested), Ok(reply)) = (nested, &mut outcome) {
             nested.unnest(reply);
         }
@@ -206,7 +212,6 @@ impl ServerHandle {
             return Err(Unavailable::TooManyRequests);
         }
         let Some(cost) = cost_of(command, &self.state.store) else { return Ok(None) };
-        Stage::Admission.begin();
         self.write_admission.admit(cost, queue, &self.clock, self.limits.request_timeout).await.map(Some)
     }
 
@@ -265,6 +270,11 @@ impl ServerHandle {
         if self.decides_alone() {
             return Ok(());
         }
+        // In a box, so that the future of each read of a lone member stays small.
+        Box::pin(self.confirm_read()).await
+    }
+
+    async fn confirm_read(&self) -> Result<(), Unavailable> {
         let confirmed = async {
             Stage::ReadIndex.begin();
             let index = self.node.read_index().await?;
@@ -302,7 +312,7 @@ impl ServerHandle {
 
     /// Whether this member is a learner, as far as it knows. A learner serves few requests.
     pub fn is_learner(&self) -> bool {
-        self.state.members.read().get(self.identity.member_id).is_some_and(|member| member.is_learner)
+        self.progress.is_learner()
     }
 
     /// Returns a response header without a revision, as responses about members have it.

@@ -53,7 +53,7 @@ pub(crate) mod watch;
 pub(crate) use self::{
     admission::{
         pinned_records::PinnedRecords,
-        response_budget::{BudgetCharge, ReadShare, ReadTurn, Reservation, ResponseBudget},
+        response_budget::{ReadShare, ReadTurn, Reservation, ResponseBudget},
         write_admission::{WAIT_MAX, WriteQueue},
     },
     assembly::AssemblyError,

@@ -6,8 +6,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::limits;
 
-/// Interval at which free memory is returned. The allocator keeps memory that was freed less than a
-/// second ago.
+/// Interval at which free memory is returned.
 const RETURN_INTERVAL: Duration = Duration::from_secs(1);
 /// Size of the allocation in [`return_free_memory`]. It is large enough to get its own page from
 /// the allocator.

@@ -125,10 +125,12 @@ async fn suite_starts_both_servers_and_leaves_only_its_report() {
     let (code, _, error) = run(&mut suite("sh -c 'echo broken; exit 7'")).await;
     assert!(code == 1 && error.ends_with("it ended with exit status: 7\n  broken\n"), "{error}");
 
-    let results = json(&mut suite(&format!("TAG='<script>' '{}' serve", env!("CARGO_BIN_EXE_quorate")))).await;
-    for side in ["a", "b"] {
-        let round = &results["loads"][0][side]["runs"][0];
-        assert!(round["requests"] == 9 && round["errors"] == 0, "{round}");
+    for flags in [&[][..], &["--secure", "--members=2"]] {
+        let results = json(suite(&format!("TAG='<script>' '{}' serve", env!("CARGO_BIN_EXE_quorate"))).args(flags)).await;
+        for side in ["a", "b"] {
+            let round = &results["loads"][0][side]["runs"][0];
+            assert!(round["requests"] == 9 && round["errors"] == 0 && round["server_memory_bytes"].is_number(), "{round}");
+        }
     }
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     let page = fs::read_to_string(directory.path().join("bench-report.html")).unwrap();

@@ -61,7 +61,7 @@ async fn quota_holds_as_many_small_keys_as_in_etcd() {
     let (quota, in_etcd) = (2_000_000, 2_000_000 / 188);
     let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={quota}"), "--compression=false"]).await;
     let (mut clients, mut keys) = (cluster.clients().await, 0);
-    let pair = |number: u32| put_op(format!("/{:070x}", number.reverse_bits()), [1; 50]);
+    let pair = |number: u32| put_op(format!("/{:08x}{:062}", number.reverse_bits(), 0), [1; 50]);
     while keys < 2 * in_etcd && txn(&mut clients, (keys..keys + 50).map(pair)).await.is_ok() {
         keys += 50;
     }

@@ -4,6 +4,7 @@
 //! earlier one. Only the loads on stored objects share their servers, because writing those takes long.
 //! The rounds of a load alternate between the sides.
 
+mod credentials;
 mod servers;
 
 use std::{path::PathBuf, time::Duration};
@@ -19,20 +20,23 @@ use super::{
     versus::{self, Comparison},
 };
 use crate::cmd::support::{error::note, signals::Signals};
+use credentials::Credentials;
 use servers::Servers;
 
 pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);
 
 /// The names of the loads, with their arguments.
-const LOADS: [(&str, &str); 25] = [
+const LOADS: [(&str, &str); 27] = [
     ("put-1", "put --val-size 256"),
     ("put-100", "put --val-size 256 --clients 100 --conns 12"),
     ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
     ("put-random", "put --val-size 256 --key-size 16 --key-space-size 1000000 --clients 1000 --conns 90"),
+    ("put-one-connection", "put --val-size 256 --key-space-size 100000 --clients 100"),
     ("put-open-loop", "put --val-size 256 --key-space-size 100000 --rate 2000 --arrivals poisson --clients 1000 --conns 12"),
     ("get", "range --key-space-size 1000 --clients 1000 --conns 90"),
     ("get-serializable", "range --key-space-size 1000 --consistency s --clients 1000 --conns 90"),
+    ("get-one-connection", "range --key-space-size 1000 --clients 100"),
     ("list", "range --prefix --limit 500 --clients 12 --conns 12"),
     ("txn", "txn --txn-ops 10 --val-size 256 --key-space-size 100000 --clients 100 --conns 12"),
     ("stm", "stm --keys 1000 --keys-per-txn 4 --clients 100 --conns 12"),
@@ -65,6 +69,9 @@ pub(crate) struct SuiteArgs {
     /// Members on each side
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]
     members: u32,
+    /// Use mutual TLS for clients and members, and log in as a user
+    #[arg(long)]
+    secure: bool,
     /// Run only these loads
     #[arg(long, value_delimiter = ',', value_name = "LOAD", value_parser = LOADS.map(|(name, _)| name))]
     only: Vec<String>,
@@ -108,13 +115,13 @@ impl SuiteArgs {
         let mut suite = Suite { a, b: String::new(), members: self.members, loads: Vec::new(), incomplete: None };
         let loads: Vec<_> =
             LOADS.iter().filter(|(name, _)| self.only.is_empty() || self.only.iter().any(|only| only == name)).collect();
-        let mut kept = None;
+        let (credentials, mut kept) = (self.secure.then(|| Credentials::create(&self.dir)).transpose()?, None);
         for (n, &&(name, arguments)) in loads.iter().enumerate() {
             note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
             let compared = tokio::select! {
                 biased;
                 () = signals.wait() => Err(anyhow!("interrupted")),
-                compared = Box::pin(self.compare(shared, command, arguments, &mut kept)) => compared,
+                compared = Box::pin(self.compare(shared, command, arguments, credentials.as_ref(), &mut kept)) => compared,
             };
             match compared.with_context(|| format!("load {name}")) {
                 Ok((comparison, version)) => {
@@ -135,13 +142,18 @@ impl SuiteArgs {
         shared: &Shared,
         command: &str,
         arguments: &str,
+        credentials: Option<&Credentials>,
         kept: &mut Option<(Servers, Servers)>,
     ) -> anyhow::Result<(Comparison, String)> {
+        let parse = |arguments| parse(arguments, credentials);
+        let mut cli = parse(arguments)?;
+        let tls = cli.shared.tls()?;
+        let secure = credentials.zip(tls.as_ref());
         let (ours, theirs) = match kept.take() {
             Some(servers) => servers,
             None => tokio::try_join!(
-                Servers::start(None, self.members, &self.dir),
-                Servers::start(Some(command), self.members, &self.dir)
+                Servers::start(None, self.members, &self.dir, secure),
+                Servers::start(Some(command), self.members, &self.dir, secure)
             )?,
         };
         if arguments.starts_with("range") {
@@ -153,7 +165,6 @@ impl SuiteArgs {
                 }
             }
         }
-        let mut cli = parse(arguments)?;
         cli.shared = Shared {
             endpoints: ours.endpoints.clone(),
             vs: theirs.endpoints.iter().map(ToString::to_string).collect(),
@@ -202,8 +213,10 @@ impl Suite {
     }
 }
 
-fn parse(arguments: &str) -> anyhow::Result<Benchmark> {
-    Ok(Benchmark::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?)
+fn parse(arguments: &str, credentials: Option<&Credentials>) -> anyhow::Result<Benchmark> {
+    let mut benchmark = Benchmark::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?;
+    credentials.inspect(|credentials| credentials.add_to(&mut benchmark.shared));
+    Ok(benchmark)
 }
 
 #[cfg(test)]
@@ -213,7 +226,7 @@ mod tests {
     #[test]
     fn all_loads_are_valid_command_lines() {
         for (_, arguments) in LOADS {
-            parse(arguments).unwrap().shared.load(&[], 1).unwrap();
+            parse(arguments, None).unwrap().shared.load(&[], 1).unwrap();
         }
     }
 }

@@ -8,6 +8,7 @@ use std::{
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -16,10 +17,12 @@ use quorate_proto::etcdserverpb::{MemberListRequest, MemberListResponse, StatusR
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
+use super::credentials::Credentials;
 use crate::cmd::bench::{
     method, requests,
     wire::{Endpoint, Http2Connection, frame},
 };
+use quorate_core::security::tls::ClientTls;
 
 /// Attempts to start the cluster. Another program can take a free port before a server opens it.
 const STARTS_MAX: u32 = 3;
@@ -47,23 +50,34 @@ struct Member {
 
 impl Servers {
     /// Starts members with a shell `command`, or else with this program, and waits until they serve.
-    pub(crate) async fn start(command: Option<&str>, members: u32, parent: &Path) -> anyhow::Result<Servers> {
+    pub(crate) async fn start(
+        command: Option<&str>,
+        members: u32,
+        parent: &Path,
+        secure: Option<(&Credentials, &Arc<ClientTls>)>,
+    ) -> anyhow::Result<Servers> {
+        let (credentials, tls) = secure.unzip();
         let context = || format!("cannot start {}", command.unwrap_or("quorate"));
         let mut starts = 1;
         loop {
-            let mut servers = Servers::spawn(command, members as usize, parent).with_context(context)?;
-            match Box::pin(servers.wait_until_ready()).await {
-                Ok(()) => return Ok(servers),
+            let mut servers = Servers::spawn(command, members as usize, parent, credentials).with_context(context)?;
+            match Box::pin(servers.wait_until_ready(tls)).await {
+                Ok(()) => {
+                    if let Some(credentials) = credentials {
+                        Box::pin(credentials.enable_users(&servers.endpoints[0], tls)).await.with_context(context)?;
+                    }
+                    return Ok(servers);
+                }
                 Err(error) if starts < STARTS_MAX && error.to_string().contains("in use") => starts += 1,
                 Err(error) => return Err(error.context(context())),
             }
         }
     }
 
-    fn spawn(command: Option<&str>, members: usize, parent: &Path) -> anyhow::Result<Servers> {
+    fn spawn(command: Option<&str>, members: usize, parent: &Path, credentials: Option<&Credentials>) -> anyhow::Result<Servers> {
         let directory = TempDir::with_prefix_in("quorate-bench-", parent)?;
         let mut servers = Servers { endpoints: Vec::new(), version: String::new(), members: Vec::new(), directory };
-        let urls = free_urls(2 * members)?;
+        let urls = free_urls(2 * members, if credentials.is_some() { "https" } else { "http" })?;
         let (clients, peers) = urls.split_at(members);
         let id: u32 = rand::random();
         let name = |n: usize| format!("bench-{id:x}-{n}");
@@ -76,6 +90,7 @@ impl Servers {
                 .args(["--name", &name(n), "--initial-cluster", &cluster.join(",")])
                 .args(["--listen-client-urls", client, "--advertise-client-urls", client])
                 .args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+                .args(credentials.into_iter().flat_map(Credentials::server_flags))
                 .arg("--data-dir")
                 .arg(data)
                 .stdin(Stdio::null())
@@ -89,7 +104,7 @@ impl Servers {
         Ok(servers)
     }
 
-    async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
+    async fn wait_until_ready(&mut self, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<()> {
         let (started, mut ready, mut leader) = (Instant::now(), 0, 0);
         while ready < self.members.len() {
             for member in &mut self.members {
@@ -98,7 +113,7 @@ impl Servers {
                 }
             }
             let member = &self.members[ready];
-            match probe(&self.endpoints[ready], &member.name).await {
+            match probe(&self.endpoints[ready], &member.name, tls).await {
                 Ok(status) => {
                     if status.header.is_some_and(|header| header.member_id == status.leader) {
                         leader = ready;
@@ -146,14 +161,14 @@ fn program(command: Option<&str>) -> io::Result<Command> {
     Ok(program)
 }
 
-fn free_urls(count: usize) -> io::Result<Vec<String>> {
+fn free_urls(count: usize, scheme: &str) -> io::Result<Vec<String>> {
     let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<io::Result<Vec<_>>>()?;
-    listeners.iter().map(|listener| Ok(format!("http://{}", listener.local_addr()?))).collect()
+    listeners.iter().map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?))).collect()
 }
 
 /// Checks that the cluster of the member `name` serves reads at `endpoint`. Returns its status.
-async fn probe(endpoint: &Endpoint, name: &str) -> anyhow::Result<StatusResponse> {
-    let link = Http2Connection::connect(endpoint, PROBE_TIMEOUT, None).await?;
+async fn probe(endpoint: &Endpoint, name: &str, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<StatusResponse> {
+    let link = Http2Connection::connect(endpoint, PROBE_TIMEOUT, tls).await?;
     let caller = |path| link.caller(path, PROBE_TIMEOUT, None);
     caller(method::RANGE).call(frame(&requests::one_key("health".into()))).await?;
     let list: MemberListResponse = caller(method::MEMBER_LIST).call_for(frame(&MemberListRequest::default())).await?;

@@ -21,7 +21,6 @@ use tonic::Status;
 
 use super::{credentials::RequestCredentials, error::ApiError};
 use crate::{
-    background::spawn_task,
     security::{audit::Change, users::Caller},
     server::{ServerHandle, Stages, Unavailable},
 };
@@ -108,7 +107,7 @@ pub(crate) async fn propose_for_verdict(
     // This fails outside of `audited`, where no handler needs to know it.
     let _ = HAS_PROPOSED.try_with(|has_proposed| has_proposed.set(true));
     let proposing = propose_and_record(server.clone(), credentials.clone(), caller, command);
-    spawn_task(Stages::current().record(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))
+    Box::pin(Stages::spawn(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))
 }
 
 /// Checks a request that has no command, and runs it. `check` returns the caller.
@@ -134,7 +133,7 @@ pub(crate) async fn run<T: Send + 'static>(
         }
         done
     };
-    spawn_task(Stages::current().record(working)).await.unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
+    Stages::spawn(working).await.unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
 }
 
 async fn propose_and_record(

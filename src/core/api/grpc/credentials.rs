@@ -4,14 +4,13 @@
 //! that errors come in the same order as in etcd. While authentication is off, nothing is checked
 //! or copied.
 //!
-//! The listener adds what it knows about the client to the extensions of each request:
-//! [`ConnectionInfo`] and the verified certificate.
+//! What the listener knows about the client is [`ConnectionInfo`] and the verified certificate. KV
+//! calls get them from their body, and all others from the extensions of the request.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{Extensions, HeaderMap};
-use hyper::rt::Executor;
+use http::{Extensions, HeaderMap, HeaderValue};
 use tonic::{Request, Status};
 
 use super::error::ApiError;
@@ -52,25 +51,33 @@ impl RequestCredentials {
     /// Takes the credentials of a unary call. While authentication and the audit log are off, it
     /// keeps only the connection.
     pub fn of(server: &ServerHandle, headers: &HeaderMap, extensions: &Extensions) -> Self {
-        if server.state.auth.is_enabled() || server.auth.audit().is_some() {
-            Self::of_stream(headers, extensions)
-        } else {
-            Self { connection: extensions.get::<Arc<ConnectionInfo>>().cloned(), ..Self::default() }
-        }
+        Self::of_connection(server, headers, extensions.get().cloned(), extensions.get())
+    }
+
+    /// Like [`Self::of`], for a request without extensions.
+    pub(super) fn of_connection(
+        server: &ServerHandle,
+        headers: &HeaderMap,
+        connection: Option<Arc<ConnectionInfo>>,
+        certificate: Option<&PeerCertificate>,
+    ) -> Self {
+        let are_needed = server.state.auth.is_enabled() || server.auth.audit().is_some();
+        Self { connection, ..if are_needed { Self::read(headers, certificate) } else { Self::default() } }
     }
 
     /// The credentials of a stream. They are always kept, since authentication may be turned on
     /// before the stream ends.
     pub fn of_stream(headers: &HeaderMap, extensions: &Extensions) -> Self {
-        let first = |name| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
-        let token = first("token").or_else(|| first("authorization"));
-        let certificate = extensions.get::<PeerCertificate>();
+        Self { connection: extensions.get().cloned(), ..Self::read(headers, extensions.get()) }
+    }
+
+    fn read(headers: &HeaderMap, certificate: Option<&PeerCertificate>) -> Self {
+        let token = header(headers, "token").or_else(|| header(headers, "authorization")).map(HeaderValue::as_bytes);
         Self {
-            token: token.map(|token| token.strip_prefix("Bearer ").map(str::to_owned).unwrap_or(token)),
-            connection: extensions.get::<Arc<ConnectionInfo>>().cloned(),
+            token: token.map(|token| String::from_utf8_lossy(token.strip_prefix(b"Bearer ").unwrap_or(token)).into_owned()),
             certificate_name: certificate.map(|certificate| Arc::clone(&certificate.common_name)),
-            from_gateway: headers.contains_key(GATEWAY_METADATA),
-            verified: None,
+            from_gateway: header(headers, GATEWAY_METADATA).is_some(),
+            ..Self::default()
         }
     }
 
@@ -110,7 +117,7 @@ impl RequestCredentials {
     /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and ends with it.
     pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         match self.connection.as_ref().and_then(|connection| connection.calls.as_ref()) {
-            Some(calls) => calls.execute(work),
+            Some(calls) => calls.add(work),
             None => drop(spawn_task(work)),
         }
     }

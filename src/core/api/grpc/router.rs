@@ -3,7 +3,6 @@
 use std::{
     convert::Infallible,
     future::Future,
-    sync::Arc,
     task::{Context, Poll},
 };
 
@@ -50,7 +49,11 @@ use crate::{
         reflection::ReflectionService,
         watch::WatchService,
     },
-    listener::{call_metrics::RequestBody, connection_info::ConnectionInfo, gzip::take_gzip_header},
+    listener::{
+        call_metrics::RequestBody,
+        connection_info::{ConnectionInfo, add_connection},
+        gzip::take_gzip_header,
+    },
     security::audit::Change,
     server::{ServerHandle, Stage, WAIT_MAX},
 };
@@ -92,7 +95,14 @@ impl Service<Request<RequestBody>> for GrpcRouter {
             let status = Status::from(ApiError::NotForLearner);
             return by_tonic(async move { Ok(status.into_http()) });
         }
-        let service = path.strip_prefix('/').and_then(|path| path.split_once('/')).map_or("", |(service, _)| service);
+        if path.starts_with("/etcdserverpb.KV/") && !path.ends_with("/RangeStream") {
+            return call_kv(self.server.clone(), request);
+        }
+        let (mut head, body) = request.into_parts();
+        add_connection(&mut head.extensions, &body.connection, body.certificate());
+        let request = Request::from_parts(head, body);
+        let service =
+            request.uri().path().strip_prefix('/').and_then(|path| path.split_once('/')).map_or("", |(service, _)| service);
         let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
         let answer = match service {
             "etcdserverpb.KV" => call_kv(self.server.clone(), request),
@@ -123,7 +133,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
         "/etcdserverpb.KV/Range" => {
             serve_unary(request, server, ANY_SIZE, |server, credentials, request| range(server, credentials, request, true))
         }
-        "/etcdserverpb.KV/Put" | "/etcdserverpb.KV/Txn" if is_flooding(&server, request.extensions()) => {
+        "/etcdserverpb.KV/Put" | "/etcdserverpb.KV/Txn" if is_flooding(&server, &request.body().connection) => {
             refuse_unread(request.into_body(), server)
         }
         "/etcdserverpb.KV/Put" => serve_unary(request, server, ANY_SIZE, audited(put, Change::put)),
@@ -141,10 +151,8 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
 
 /// Whether the connection has so many waiting writes that another one would time out. With an audit
 /// log this is never true, because a request must be decoded to be logged.
-fn is_flooding(server: &ServerHandle, extensions: &http::Extensions) -> bool {
-    server.write_admission.waiting() > 0
-        && server.auth.audit().is_none()
-        && extensions.get::<Arc<ConnectionInfo>>().is_some_and(|connection| connection.usage.writes().is_full())
+fn is_flooding(server: &ServerHandle, connection: &ConnectionInfo) -> bool {
+    server.write_admission.waiting() > 0 && server.auth.audit().is_none() && connection.usage.writes().is_full()
 }
 
 /// Refuses a write without decoding it. It waits as long as a decoded write would, so that its

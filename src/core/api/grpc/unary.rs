@@ -9,11 +9,12 @@ use std::{
     convert::Infallible,
     future::Future,
     pin::{Pin, pin},
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use http::{HeaderMap, HeaderValue, Request, Response};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use prost::Message;
 use tokio::sync::Semaphore;
@@ -53,13 +54,16 @@ where
     A: UnaryResponse + 'static,
     F: Future<Output = Result<A, Status>> + Send + 'static,
 {
-    let (http::request::Parts { headers, extensions, .. }, body) = request.into_parts();
+    let (http::request::Parts { headers, .. }, mut body) = request.into_parts();
     Box::pin(async move {
         let answer = async {
             check_metadata(&server, &headers)?;
-            let request = read_message(&headers, body, server.limits.message_bytes_max(), inline_max).await?;
+            let request = read_message(&headers, &mut body, server.limits.message_bytes_max(), inline_max).await?;
             Stage::Check.begin();
-            let credentials = RequestCredentials::of(&server, &headers, &extensions);
+            let credentials =
+                RequestCredentials::of_connection(&server, &headers, Some(Arc::clone(&body.connection)), body.certificate());
+            // The headers refer to the connection's read buffer.
+            drop((headers, body));
             handler(server, credentials, request).await
         };
         Ok(respond(answer.await).map(GrpcBody::Unary))
@@ -190,7 +194,8 @@ pub(crate) struct Reserved<A>(pub A, pub Reservation);
 impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
     fn into_body(self) -> Result<UnaryBody, Status> {
         let mut body = self.0.into_body()?;
-        let largest = body.data.iter_mut().max_by_key(|piece| piece.len()).expect("a body has four pieces");
+        let rest = body.rest.iter_mut().flat_map(|rest| &mut rest.pieces);
+        let largest = rest.chain([&mut body.first]).max_by_key(|piece| piece.len()).expect("there is a first piece");
         *largest = self.1.hold(std::mem::take(largest));
         Ok(body)
     }
@@ -202,10 +207,11 @@ impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
 /// See [`UnaryResponse::into_body`].
 pub(crate) fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
     let length = message.encoded_len();
-    let mut data = BytesMut::with_capacity(PREFIX_BYTES + length);
+    // prost writes byte by byte, which is several times faster in a vector than in `BytesMut`.
+    let mut data = Vec::with_capacity(PREFIX_BYTES + length);
     data.put_slice(&prefix(length)?);
     message.encode_raw(&mut data);
-    Ok(UnaryBody::new([data.freeze(), Bytes::new(), Bytes::new(), Bytes::new()]))
+    Ok(UnaryBody { first: data.into(), rest: None, with_trailers: true })
 }
 
 /// Builds a body from an encoded message in several pieces, without copying them.
@@ -214,8 +220,7 @@ pub(crate) fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> 
 /// See [`UnaryResponse::into_body`].
 pub(crate) fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
     let prefix = prefix(pieces.iter().map(Bytes::len).sum())?;
-    let [a, b, c] = pieces;
-    Ok(UnaryBody::new([Bytes::copy_from_slice(&prefix), a, b, c]))
+    Ok(UnaryBody::in_pieces(prefix, Rest { pieces, parts: None }))
 }
 
 /// Builds a body from an encoded message, whose second piece is empty and is sent in parts.
@@ -224,8 +229,7 @@ pub(crate) fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> 
 /// See [`UnaryResponse::into_body`].
 pub(crate) fn body_in_parts([before, _, behind]: [Bytes; 3], parts: RangeParts) -> Result<UnaryBody, Status> {
     let prefix = prefix(before.len() + parts.bytes() + behind.len())?;
-    let body = UnaryBody::new([Bytes::copy_from_slice(&prefix), before, Bytes::new(), behind]);
-    Ok(UnaryBody { parts: Some(Box::new(parts)), ..body })
+    Ok(UnaryBody::in_pieces(prefix, Rest { pieces: [before, Bytes::new(), behind], parts: Some(parts) }))
 }
 
 fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
@@ -238,23 +242,25 @@ fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
     Ok(prefix)
 }
 
-/// Index of the last piece of a [`UnaryBody`].
-const LAST_PIECE: usize = 3;
-
-/// One message in up to four pieces, and the trailers of success. Empty if the call failed.
+/// One message, and the trailers of success. Empty if the call failed.
 #[derive(Default)]
 pub(crate) struct UnaryBody {
-    data: [Bytes; 4],
-    /// Index of the piece to send next.
-    next: usize,
+    first: Bytes,
+    /// Only large messages have more pieces. The box keeps the others small, which are moved many times.
+    rest: Option<Box<Rest>>,
     with_trailers: bool,
+}
+
+struct Rest {
+    /// Those that were sent are empty.
+    pieces: [Bytes; 3],
     /// Sent before the last piece.
-    parts: Option<Box<RangeParts>>,
+    parts: Option<RangeParts>,
 }
 
 impl UnaryBody {
-    fn new(data: [Bytes; 4]) -> Self {
-        Self { data, next: 0, with_trailers: true, parts: None }
+    fn in_pieces(prefix: [u8; PREFIX_BYTES], rest: Rest) -> Self {
+        Self { first: Bytes::copy_from_slice(&prefix), rest: Some(Box::new(rest)), with_trailers: true }
     }
 }
 
@@ -263,24 +269,22 @@ impl Body for UnaryBody {
     type Error = Status;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let this = &mut *self;
-        while let Some(piece) = this.data.get_mut(this.next) {
-            if this.next == LAST_PIECE
-                && let Some(parts) = &mut this.parts
-            {
-                if let Some(part) = ready!(parts.poll_next(cx)) {
-                    return Poll::Ready(Some(part.map(Frame::data)));
-                }
-                this.parts = None;
+        let take = |piece: &mut Bytes| (!piece.is_empty()).then(|| Ok(Frame::data(std::mem::take(piece))));
+        let mut next = take(&mut self.first);
+        if let (None, Some(Rest { pieces: [a, b, last], parts })) = (&next, self.rest.as_deref_mut()) {
+            next = take(a).or_else(|| take(b));
+            if let (None, Some(reading)) = (&next, parts.as_mut()) {
+                next = ready!(reading.poll_next(cx)).map(|part| part.map(Frame::data));
+                parts.take_if(|_| next.is_none());
             }
-            this.next += 1;
-            if !piece.is_empty() {
-                return Poll::Ready(Some(Ok(Frame::data(std::mem::take(piece)))));
-            }
+            next = next.or_else(|| take(last));
+        }
+        if next.is_some() {
+            return Poll::Ready(next);
         }
         if std::mem::take(&mut self.with_trailers) {
             let mut trailers = HeaderMap::with_capacity(1);
-            trailers.insert("grpc-status", HeaderValue::from_static("0"));
+            trailers.insert(const { HeaderName::from_static("grpc-status") }, HeaderValue::from_static("0"));
             return Poll::Ready(Some(Ok(Frame::trailers(trailers))));
         }
         Poll::Ready(None)
@@ -293,10 +297,11 @@ impl Body for UnaryBody {
     /// Returns the exact size if the whole body is in memory. The listener then counts it as
     /// unread.
     fn size_hint(&self) -> SizeHint {
-        if self.parts.is_some() {
-            return SizeHint::default();
-        }
-        SizeHint::with_exact(self.data.iter().map(|piece| piece.len() as u64).sum())
+        let rest = match self.rest.as_deref() {
+            Some(Rest { parts: Some(_), .. }) => return SizeHint::default(),
+            rest => rest.iter().flat_map(|rest| &rest.pieces).map(Bytes::len).sum::<usize>(),
+        };
+        SizeHint::with_exact((self.first.len() + rest) as u64)
     }
 }
 

@@ -13,9 +13,9 @@ use http::{
     Method, Request, Response, StatusCode, Uri,
     header::{ORIGIN, UPGRADE},
 };
-use hyper::body::Incoming;
 
 use super::log_level::LogLevelService;
+use crate::listener::body::Incoming;
 use crate::{
     api::{json_gateway::JsonGateway, v2::KeysApi},
     listener::{

@@ -173,16 +173,10 @@ impl JsonGateway {
 
     /// Calls the service, with the credentials of the HTTP request.
     async fn call(&self, route: &Route, head: &Parts, body: CallBody) -> Response<ResponseBody<GrpcBody>> {
-        let Inner { grpc, metrics, limits, .. } = &*self.inner;
         let mut request = Request::new(body);
         *request.uri_mut() = route.grpc.clone();
         *request.headers_mut() = metadata::of(&head.headers);
-        let connection = head.extensions.get::<Arc<ConnectionInfo>>();
-        // The certificate is not passed on, because its common name must not identify a user.
-        if let Some(connection) = connection {
-            request.extensions_mut().insert(Arc::clone(connection));
-        }
-        call_grpc(grpc, metrics, limits, request).await
+        call_grpc(&self.inner.grpc, head.extensions.get().expect("the listener adds the connection"), request).await
     }
 }
 

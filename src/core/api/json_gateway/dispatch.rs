@@ -1,9 +1,9 @@
 //! Decides whether a request asks for the OpenAPI document, a WebSocket or a plain call.
 
 use http::{Request, Response, StatusCode};
-use hyper::body::Incoming;
 
 use super::{calls::JsonGateway, openapi, routes, websocket};
+use crate::listener::body::Incoming;
 use crate::listener::{
     http::{Body, JSON, complete},
     paths::unescaped_path,

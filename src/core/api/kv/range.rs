@@ -18,6 +18,7 @@ use crate::{
         reads::{INLINE_READ, admit_short_read, read_at, read_within_limits},
         unary::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
     },
+    clock,
     server::{PinnedRecords, Reservation, ServerHandle, Stage},
 };
 use quorate_state::{
@@ -74,7 +75,7 @@ pub(crate) async fn range(
     may_split: bool,
 ) -> Result<RangeAnswer, Status> {
     validate::range(&request)?;
-    let request_timer = server.metrics.time_request("Range");
+    let request_timer = server.metrics.time_request("Range", clock::now());
     if !request.serializable {
         if server.is_learner() {
             return Err(ApiError::NotForLearner.into());
@@ -85,8 +86,7 @@ pub(crate) async fn range(
     let caller =
         credentials.authorize(&server, |auth, author| auth.check_range(author, &request.key, &request.range_end)).await?;
 
-    Stage::Read.begin();
-    let read_timer = server.metrics.time_range();
+    let read_timer = server.metrics.time_range(Stage::Read.begin());
     let inline = if request.range_end.is_empty() { RangeBudget::UNLIMITED } else { INLINE_READ };
     let mut reservation = server.response_budget.reservation();
     let (Found { reply, records }, reservation) = if let Some(found) = read(&server, &request, inline, &mut reservation, false)? {
@@ -98,13 +98,13 @@ pub(crate) async fn range(
         // In a box, so that the future of a short read is small.
         Box::pin(read_within_limits(&server, &credentials, reservation, read_all)).await?
     };
-    read_timer.succeeded();
+    let end = Stage::Respond.begin();
+    read_timer.succeeded(end);
     let bytes = records.as_ref().map_or(reply.kvs.frames().len(), |(_, bytes)| *bytes);
     server.metrics.activity.read(credentials.address(), &request.key, bytes);
     check_auth_unchanged(&server, &caller)?;
-    request_timer.succeeded();
+    request_timer.succeeded(end);
 
-    Stage::Respond.begin();
     let response = RangeResponse::new(server.header_at(reply.revision), reply);
     let parts = records.map(|(records, bytes)| RangeParts::send(server.clone(), credentials.usage(), records, bytes));
     Ok(RangeAnswer { response, reservation, parts })

@@ -20,7 +20,7 @@ use crate::{
         space_quota::{check_space, txn_cost},
         unary::Reserved,
     },
-    limits,
+    clock, limits,
     security::audit::Change,
     server::{Reservation, ServerHandle, Stage},
 };
@@ -92,7 +92,7 @@ async fn read_txn(
     credentials: RequestCredentials,
     request: TxnRequest,
 ) -> Result<Reserved<TxnResponse>, Status> {
-    let timer = server.metrics.time_request("ReadonlyTxn");
+    let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.limits.txn_ops_max)?;
     server.metrics.activity.txn(credentials.address(), &request);
     let is_serializable = |op: &RequestOp| matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable);
@@ -106,9 +106,8 @@ async fn read_txn(
     let (reply, reservation) = run_within_limits(&server, &credentials, request).await?;
     check_auth_unchanged(&server, &caller)?;
     server.metrics.range.inc_by(reply.replies.len() as u64);
-    Stage::Respond.begin();
+    timer.succeeded(Stage::Respond.begin());
     let response = TxnResponse::new(server.header_at(reply.revision), reply);
-    timer.succeeded();
     Ok(Reserved(response, reservation))
 }
 

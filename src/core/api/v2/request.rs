@@ -10,10 +10,10 @@ use std::{
 use bytes::Bytes;
 use http::{StatusCode, header::CONTENT_TYPE, request::Parts};
 use http_body::Body;
-use hyper::body::Incoming;
 use percent_encoding::percent_decode;
 
 use super::error::{Error, Invalid};
+use crate::listener::body::Incoming;
 use crate::listener::unfinished_requests::UnfinishedRequests;
 
 /// A form takes up to 3 bytes for each byte of a value.

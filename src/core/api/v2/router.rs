@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, StatusCode, header::ALLOW, request::Parts};
-use hyper::body::Incoming;
 
 use super::{
     admin::Admin,
@@ -14,6 +13,7 @@ use super::{
     request::{self, Call},
     response,
 };
+use crate::listener::body::Incoming;
 use crate::{
     api::grpc::credentials::RequestCredentials,
     listener::http::{Body, failure},

@@ -3,7 +3,6 @@
 use std::{future::poll_fn, net::SocketAddr, path::PathBuf};
 
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -20,6 +19,7 @@ use tonic_health::{
 };
 
 use super::*;
+use crate::listener::body::Incoming;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::{
@@ -138,7 +138,7 @@ async fn malformed_connections_do_not_disturb_grpc_and_http() {
     assert!(text.ends_with(r#"{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}"#), "{text}");
 
     assert_eq!(client.check(ask()).await.unwrap().into_inner().status, 1, "the same connection still works");
-    let method = running.metrics.grpc.find("/grpc.health.v1.Health/Check").unwrap();
+    let method = running.metrics.grpc.of("/grpc.health.v1.Health/Check");
     assert_eq!((method.started.get(), method.messages_received.get(), method.messages_sent.get()), (2, 2, 2));
     assert_eq!(method.handled(0).get(), 2);
     assert!(running.metrics.client_received_bytes.get() > 0);
@@ -150,7 +150,7 @@ async fn an_error_is_counted_under_its_code() {
     let mut client = HealthClient::new(channel(&running.url).await);
     let status = client.check(HealthCheckRequest { service: "unknown".to_owned() }).await.unwrap_err();
     assert_eq!(status.code(), tonic::Code::NotFound);
-    let method = running.metrics.grpc.find("/grpc.health.v1.Health/Check").unwrap();
+    let method = running.metrics.grpc.of("/grpc.health.v1.Health/Check");
     assert_eq!((method.handled(5).get(), method.handled(0).get()), (1, 0));
 }
 

@@ -4,10 +4,10 @@ use std::future::poll_fn;
 
 use ::http::StatusCode;
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use tonic::transport::{Channel, Endpoint};
 
 use super::*;
+use crate::listener::body::Incoming;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::http,

@@ -169,8 +169,20 @@ impl ResponseBudget {
 
     /// Charges a response, or a part of one, until the result is dropped.
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> BudgetCharge {
-        self.unread.fetch_add(bytes, Ordering::Relaxed);
+        self.add_unread(bytes);
         BudgetCharge { budget: Arc::clone(self), bytes }
+    }
+
+    /// Charges bytes until [`Self::remove_unread`].
+    pub(crate) fn add_unread(&self, bytes: usize) {
+        self.unread.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn remove_unread(&self, bytes: usize) {
+        // Below a quarter of the budget, no read waits.
+        if self.unread.fetch_sub(bytes, Ordering::Relaxed) >= self.bytes_max / 4 {
+            self.freed.notify_waiters();
+        }
     }
 
     /// Returns an empty reservation for a read whose size is unknown.
@@ -211,11 +223,7 @@ pub struct BudgetCharge {
 
 impl Drop for BudgetCharge {
     fn drop(&mut self) {
-        let before = self.budget.unread.fetch_sub(self.bytes, Ordering::Relaxed);
-        // Below a quarter of the budget, no read waits.
-        if before >= self.budget.bytes_max / 4 {
-            self.budget.freed.notify_waiters();
-        }
+        self.budget.remove_unread(self.bytes);
     }
 }
 

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crossbeam_channel::Receiver;
+use crossbeam_channel::{Receiver, Select};
 use parking_lot::{Mutex, RwLock};
 
 use super::apply_progress::ApplyProgress;
@@ -78,7 +78,11 @@ impl ApplyLoop {
     /// # Errors
     /// The [`Fault`] for which the member must stop.
     pub fn run(mut self) -> Result<(), Fault> {
-        while let Ok(task) = self.tasks.recv() {
+        // `recv` would spin and yield before it sleeps. That costs a tenth of the CPU time of a single write.
+        let tasks = self.tasks.clone();
+        let mut select = Select::new();
+        select.recv(&tasks);
+        while let Ok(task) = select.select().recv(&tasks) {
             self.take(task)?;
         }
         Ok(())
@@ -169,6 +173,7 @@ impl ApplyLoop {
         applier.end_batch();
         drop(applier);
         let last = &entries[applied - 1];
+        self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(last.index, last.term);
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
@@ -246,7 +251,7 @@ impl ApplyLoop {
         let state = self.backend.state();
         let (bytes, changes) = (state.active.bytes(), state.active.len());
         drop(state);
-        if FlushSignal::wants(bytes, changes) {
+        if self.flush.wants(bytes, changes) {
             self.flush.now();
         }
         if bytes > OVERLAY_BYTES_MAX {
@@ -273,6 +278,7 @@ impl ApplyLoop {
         let applied = applier.applied().clone();
         drop(applier);
         assert!(applied.index >= index, "a received state is at least as new as its message");
+        self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(applied.index, applied.term);
         self.leases.reload();
         (self.on_members_changed)();

@@ -1,7 +1,8 @@
 //! How far this member has applied, for requests that wait for it.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use quorate_state::membership::Membership;
 use tokio::sync::Notify;
 
 /// How far this member has applied. The apply thread updates it.
@@ -9,6 +10,8 @@ use tokio::sync::Notify;
 pub struct ApplyProgress {
     index: AtomicU64,
     term: AtomicU64,
+    /// A copy of what the list of members says. Each request reads it, and must not need a lock.
+    is_learner: AtomicBool,
     waiting: AtomicU64,
     moved: Notify,
 }
@@ -21,6 +24,15 @@ impl ApplyProgress {
         if self.waiting.load(Ordering::SeqCst) > 0 {
             self.moved.notify_waiters();
         }
+    }
+
+    /// Records whether this member is a learner among `members`.
+    pub(crate) fn set_role(&self, members: &Membership, id: u64) {
+        self.is_learner.store(members.get(id).is_some_and(|member| member.is_learner), Ordering::SeqCst);
+    }
+
+    pub(crate) fn is_learner(&self) -> bool {
+        self.is_learner.load(Ordering::SeqCst)
     }
 
     pub fn index(&self) -> u64 {

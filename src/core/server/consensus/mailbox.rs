@@ -2,7 +2,7 @@
 //!
 //! - Each kind of item has its own queue and limit, so one kind cannot displace another.
 //! - Adding an item wakes the loop only if it sleeps.
-//! - Reports of progress alone do not wake it. The next turn finds them.
+//! - Reports of progress, and reads that must wait for a round, do not wake it. The next turn finds them.
 
 use std::time::Instant;
 
@@ -113,21 +113,30 @@ impl Inbox {
         (self.flushed, self.stop) = (None, None);
     }
 
-    fn wants_attention(&self) -> bool {
+    fn wants_attention(&self, wake_on: WakeOn) -> bool {
         !(self.proposals.is_empty()
             && self.changes.is_empty()
             && self.messages.is_empty()
-            && self.reads.is_empty()
+            && (self.reads.is_empty() || !wake_on.reads)
+            && (self.applied == 0 || !wake_on.applied)
             && self.controls.is_empty()
             && self.stop.is_none())
     }
+}
+
+/// Which of the items that seldom need a turn of their own wake the loop.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WakeOn {
+    /// Progress of the apply thread.
+    pub applied: bool,
+    pub reads: bool,
 }
 
 #[derive(Default)]
 struct Shared {
     inbox: Inbox,
     asleep: bool,
-    wake_on_applied: bool,
+    wake_on: WakeOn,
     closed: bool,
 }
 
@@ -257,13 +266,10 @@ impl Mailbox {
     }
 
     pub(crate) fn applied(&self, index: u64) {
-        let mut shared = self.shared.lock();
-        shared.inbox.applied = shared.inbox.applied.max(index);
-        if shared.wake_on_applied && shared.asleep {
-            shared.asleep = false;
-            drop(shared);
-            self.wake.notify_one();
-        }
+        let _ = self.put(|inbox| {
+            inbox.applied = inbox.applied.max(index);
+            Ok(())
+        });
     }
 
     pub(crate) fn flushed(&self, state: AppliedState) {
@@ -276,7 +282,7 @@ impl Mailbox {
             return Err(MailboxError::Closed);
         }
         put(&mut shared.inbox)?;
-        let wake = std::mem::take(&mut shared.asleep);
+        let wake = shared.inbox.wants_attention(shared.wake_on) && std::mem::take(&mut shared.asleep);
         drop(shared);
         if wake {
             self.wake.notify_one();
@@ -285,12 +291,10 @@ impl Mailbox {
     }
 
     /// Waits for an item until `deadline` and moves everything into `taken`, which must be empty.
-    /// With `wake_on_applied`, progress of the apply thread also ends the wait.
-    pub(crate) fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on_applied: bool) {
+    pub(crate) fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on: WakeOn) {
         let mut shared = self.shared.lock();
-        shared.wake_on_applied = wake_on_applied;
-        let applied_counts = wake_on_applied && shared.inbox.applied > 0;
-        if !shared.inbox.wants_attention() && !applied_counts {
+        shared.wake_on = wake_on;
+        if !shared.inbox.wants_attention(wake_on) {
             shared.asleep = true;
             while shared.asleep {
                 if self.wake.wait_until(&mut shared, deadline).timed_out() {
@@ -308,9 +312,8 @@ impl Mailbox {
     }
 
     /// Whether there is an item that would wake the loop.
-    pub(crate) fn has_work(&self, wake_on_applied: bool) -> bool {
-        let inbox = &self.shared.lock().inbox;
-        inbox.wants_attention() || (wake_on_applied && inbox.applied > 0)
+    pub(crate) fn has_work(&self, wake_on: WakeOn) -> bool {
+        self.shared.lock().inbox.wants_attention(wake_on)
     }
 
     /// Refuses further items and returns the remaining ones.
@@ -342,7 +345,7 @@ mod tests {
         mailbox.control(Control::Unreachable(2));
         mailbox.control(Control::Unreachable(2));
         let mut inbox = Inbox::default();
-        mailbox.take(&mut inbox, soon(), false);
+        mailbox.take(&mut inbox, soon(), WakeOn { applied: false, reads: true });
         assert_eq!(inbox.proposal_ids, [0, 1, 2]);
         assert_eq!((inbox.proposals.len(), inbox.applied, inbox.controls.len()), (3, 7, 1));
     }
@@ -353,12 +356,12 @@ mod tests {
         let mut inbox = Inbox::default();
         let begun = Instant::now();
         mailbox.applied(1);
-        mailbox.take(&mut inbox, begun + Duration::from_secs(60), true);
+        mailbox.take(&mut inbox, begun + Duration::from_secs(60), WakeOn { applied: true, reads: true });
         assert_eq!(inbox.applied, 1);
         inbox.clear();
         mailbox.applied(2);
         let deadline = soon();
-        mailbox.take(&mut inbox, deadline, false);
+        mailbox.take(&mut inbox, deadline, WakeOn { applied: false, reads: true });
         assert!(Instant::now() >= deadline);
     }
 
@@ -378,7 +381,7 @@ mod tests {
         let passed_on = with_entry(message_type::PROPOSE, vec![0; FORWARDED_BYTES_MAX].into());
         mailbox.deliver(vec![passed_on; FOLLOWERS_MAX]);
         let mut inbox = Inbox::default();
-        mailbox.take(&mut inbox, soon(), false);
+        mailbox.take(&mut inbox, soon(), WakeOn { applied: false, reads: true });
         let kinds: Vec<_> = inbox.messages.iter().map(|message| message.r#type).collect();
         assert_eq!(kinds[..3], [message_type::APPEND, message_type::APPEND, 0]);
         assert_eq!(kinds[3..], [message_type::PROPOSE; FOLLOWERS_MAX], "what followers pass on is not dropped for appends");

@@ -30,7 +30,7 @@ use self::{
     stalled_disk::StalledDisk,
 };
 use super::{
-    mailbox::{Control, Inbox, Mailbox, ReadError},
+    mailbox::{Control, Inbox, Mailbox, ReadError, WakeOn},
     node_handle::{NodeHandle, PublishedStatus},
     tasks::ApplyTask,
 };
@@ -223,9 +223,9 @@ impl NodeLoop {
     fn run(&mut self) -> Result<(), LogFault> {
         self.begin()?;
         loop {
-            let wake_on_applied = self.wakes_on_applied();
+            let wake_on = self.wakes_on();
             let until = if self.node.has_more_to_send() { self.wiring.clock.now() } else { self.next_tick };
-            self.mailbox.take(&mut self.inbox, until, wake_on_applied);
+            self.mailbox.take(&mut self.inbox, until, wake_on);
             if self.turn()? == Turn::Stopped {
                 return Ok(());
             }
@@ -243,7 +243,7 @@ impl NodeLoop {
 
     /// Whether the next turn has anything to do before the next tick.
     pub fn has_work(&self) -> bool {
-        self.node.has_more_to_send() || self.mailbox.has_work(self.wakes_on_applied())
+        self.node.has_more_to_send() || self.mailbox.has_work(self.wakes_on())
     }
 
     /// When the next tick is due.
@@ -260,10 +260,9 @@ impl NodeLoop {
         self.turn()
     }
 
-    /// Whether progress of the apply thread alone must wake the loop.
-    fn wakes_on_applied(&self) -> bool {
+    fn wakes_on(&self) -> WakeOn {
         let must_elect = self.is_sole_voter && self.node.status().role != Role::Leader;
-        must_elect || self.backlog.is_full()
+        WakeOn { applied: must_elect || self.backlog.is_full(), reads: !self.reads.has_round() }
     }
 
     fn turn(&mut self) -> Result<Turn, LogFault> {

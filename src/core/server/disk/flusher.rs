@@ -15,6 +15,7 @@
 //! this way, the sweep pauses until the read transaction ends, and flushes become less frequent.
 
 use std::{
+    ops::RangeInclusive,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -52,10 +53,10 @@ use quorate_storage::{
     disk_space::DiskSpace,
 };
 
-/// Changes after which a generation is closed. Batches of this size are the cheapest for the disk.
-const CHANGES_PER_FLUSH: usize = 50_000;
-/// Bytes after which a generation is closed.
-const BYTES_PER_FLUSH: usize = 64 * 1024 * 1024;
+/// Limits for the number of changes after which a generation is closed. See [`changes_per_flush`].
+const CHANGES_PER_FLUSH: RangeInclusive<u64> = 2048..=50_000;
+/// A generation is also closed when it has this many bytes for each of these changes.
+const BYTES_PER_CHANGE: usize = 1024;
 /// Longest time before a change is written to the tables on disk. The raft log already has it.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
 /// The interval while a long read transaction makes the file grow. Keys that change often are then
@@ -112,6 +113,7 @@ struct Shared {
     charged: AtomicU64,
     peak_charged: AtomicU64,
     usable: AtomicU64,
+    changes_per_flush: AtomicUsize,
     flushed: ApplyProgress,
     stopped: AtomicBool,
     slow_apply_micros: AtomicUsize,
@@ -128,6 +130,7 @@ impl FlushSignal {
             charged: AtomicU64::new(0),
             peak_charged: AtomicU64::new(0),
             usable: AtomicU64::new(u64::MAX),
+            changes_per_flush: AtomicUsize::new(*CHANGES_PER_FLUSH.start() as usize),
             flushed: ApplyProgress::default(),
             stopped: AtomicBool::new(false),
             slow_apply_micros: AtomicUsize::new(slow_apply.as_micros() as usize),
@@ -175,8 +178,8 @@ impl FlushSignal {
     }
 
     /// Whether a generation of this size must be closed.
-    pub(crate) fn wants(bytes: usize, changes: usize) -> bool {
-        bytes >= BYTES_PER_FLUSH || changes >= CHANGES_PER_FLUSH
+    pub(crate) fn wants(&self, bytes: usize, changes: usize) -> bool {
+        changes.max(bytes / BYTES_PER_CHANGE) >= self.shared.changes_per_flush.load(Ordering::Relaxed)
     }
 
     /// Stops the flusher after a last flush.
@@ -217,6 +220,16 @@ impl FlushSignal {
         self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
         self.shared.charged.store(sizes.charged, Ordering::Relaxed);
     }
+}
+
+/// Returns the changes for one flush of a store with these numbers of keys and earlier versions.
+///
+/// Changes wait in memory, so a small store flushes early. But a flush rewrites each leaf of the index
+/// that it changes, so a large store must collect about 16 changes for each leaf that it may touch.
+fn changes_per_flush(keys: u64, versions: u64) -> usize {
+    const ENTRIES_PER_LEAF: u64 = 128;
+    let leaves = keys / ENTRIES_PER_LEAF + keys.min(versions / ENTRIES_PER_LEAF);
+    (16 * leaves).clamp(*CHANGES_PER_FLUSH.start(), *CHANGES_PER_FLUSH.end()) as usize
 }
 
 /// The parts of the flush thread.
@@ -353,9 +366,15 @@ impl Flusher {
         self.signal.set_disk_sizes(sizes);
         // Space stays reserved, so that all keys can still be deleted on a full disk. A delete writes
         // its key to a record, to the history and to a copy of its leaf.
-        let keys = Summary::of_tree(&*durable.read()?, Tree::Current)?;
+        let disk = durable.read()?;
+        let (keys, history) = (Summary::of_tree(&*disk, Tree::Current)?, Summary::of_tree(&*disk, Tree::History)?);
+        // While a reader keeps pages from being reused, each flush adds its leaves to the file.
+        let is_reusing = durable.grown_under_reader() == 0;
+        let changes =
+            if is_reusing { changes_per_flush(keys.entries, history.entries) } else { *CHANGES_PER_FLUSH.end() as usize };
+        self.signal.shared.changes_per_flush.store(changes, Ordering::Relaxed);
         let for_deletes = 3 * keys.key_bytes + DELETE_BYTES * keys.entries;
-        let reusable = if durable.grown_under_reader() == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        let reusable = if is_reusing { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
         // Under a limit of the address space, the file is full before the disk is.
         let map = DiskSpace { free: durable.bytes_max().saturating_sub(sizes.allocated), total: durable.bytes_max() };
         let usable = self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)).min(map.usable(reusable));

@@ -62,13 +62,13 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
             if now >= deadline {
                 return Err(Unavailable::Timeout);
             }
-            server.leases.wait_for_revocation(clock).await;
+            Box::pin(server.leases.wait_for_revocation(clock)).await;
         }
         left = [unknown, expired].concat();
     }
     if !checkpoints.is_empty() {
         let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
-        return Ok(server.propose(command).await?.ok().map(|_| ttls));
+        return Ok(Box::pin(server.propose(command)).await?.ok().map(|_| ttls));
     }
     Ok(Some(ttls))
 }

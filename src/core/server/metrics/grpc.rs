@@ -1,9 +1,6 @@
 //! Metrics of gRPC calls. Each method's counters are found by its path, without a lookup of labels.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, OnceLock},
-};
+use std::sync::OnceLock;
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
 
@@ -80,9 +77,9 @@ impl MethodMetrics {
     }
 }
 
-/// The metrics of all methods, by path.
+/// The metrics of all methods.
 pub struct GrpcMetrics {
-    methods: HashMap<String, Arc<MethodMetrics>>,
+    pub methods: Vec<MethodMetrics>,
 }
 
 impl GrpcMetrics {
@@ -107,7 +104,7 @@ impl GrpcMetrics {
         let methods = methods.iter().map(|method| {
             let labels = [method.kind.label(), &method.service, &method.name];
             let with_code = |code: &&str| handled.with_label_values(&[labels[0], labels[1], labels[2], code]);
-            let metrics = MethodMetrics {
+            MethodMetrics {
                 name: format!("{}/{}", method.service, method.name),
                 kind: method.kind,
                 started: started.with_label_values(&labels),
@@ -116,14 +113,20 @@ impl GrpcMetrics {
                 handling_seconds: handling.as_ref().map(|histogram| histogram.with_label_values(&labels)),
                 failures: OnceLock::new(),
                 handled: GRPC_CODES.iter().map(with_code).collect(),
-            };
-            (format!("/{}/{}", method.service, method.name), Arc::new(metrics))
+            }
         });
         Self { methods: methods.collect() }
     }
 
-    /// The method with this path, such as `/etcdserverpb.KV/Put`.
-    pub fn find(&self, path: &str) -> Option<&Arc<MethodMetrics>> {
-        self.methods.get(path)
+    /// Returns the metrics of the method with this path.
+    #[cfg(test)]
+    pub(crate) fn of(&self, path: &str) -> &MethodMetrics {
+        &self.methods[self.find(path).unwrap()]
+    }
+
+    /// Returns the number of the method with this path, such as `/etcdserverpb.KV/Put`.
+    pub fn find(&self, path: &str) -> Option<usize> {
+        let name = path.strip_prefix('/')?;
+        self.methods.iter().position(|method| method.name == name)
     }
 }

@@ -1,25 +1,29 @@
 //! Measures requests: their number by client version, their durations by kind, and their stages.
 //!
-//! The stages appear in traces and in the log of slow requests. Their record belongs to the task of
-//! the request, so code at any depth can call [`Stage::begin`]. Outside of a request that call does
+//! The stages appear in traces and in the log of slow requests. Their record is thread-local while
+//! the request runs, so code at any depth can call [`Stage::begin`]. Outside of a request that call does
 //! nothing.
 
 use std::{
-    sync::{Arc, OnceLock},
+    cell::RefCell,
+    future::poll_fn,
+    pin::pin,
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
-use parking_lot::Mutex;
 use prometheus::{Histogram, IntCounter};
+use tokio::task::JoinError;
 
 use super::table::Metrics;
-use crate::clock;
+use crate::{background::spawn_task, clock};
 
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;
 
-tokio::task_local! {
-    static CURRENT: Stages;
+thread_local! {
+    /// The stages of the request that this thread is running. Empty outside of a request.
+    static CURRENT: RefCell<Stages> = const { RefCell::new(Stages(Vec::new())) };
 }
 
 /// A stage of a request. It lasts until the next one begins.
@@ -37,15 +41,20 @@ pub(crate) enum Stage {
 }
 
 impl Stage {
-    /// Begins this stage of the current request.
-    pub(crate) fn begin(self) {
-        self.began_at(clock::now());
+    /// Begins this stage of the current request, and returns the time.
+    pub(crate) fn begin(self) -> Instant {
+        let now = clock::now();
+        self.began_at(now);
+        now
     }
 
     /// Records that this stage of the current request began earlier, on another thread.
     pub(crate) fn began_at(self, time: Instant) {
-        // Fails outside of a request.
-        let _ = CURRENT.try_with(|stages| stages.push(self, time));
+        CURRENT.with_borrow_mut(|Stages(stages)| {
+            if (1..STAGES_MAX).contains(&stages.len()) {
+                stages.push((self, time));
+            }
+        });
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -63,9 +72,8 @@ impl Stage {
     }
 }
 
-/// The stages of one request with their start times. Clones share them.
-#[derive(Clone)]
-pub(crate) struct Stages(Arc<Mutex<Vec<(Stage, Instant)>>>);
+/// The stages of one request with their start times.
+pub(crate) struct Stages(Vec<(Stage, Instant)>);
 
 impl Stages {
     /// Creates the record of a request whose header arrived at `start`.
@@ -73,31 +81,40 @@ impl Stages {
         // A write has seven stages.
         let mut stages = Vec::with_capacity(8);
         stages.push((Stage::Receive, start));
-        Self(Arc::new(Mutex::new(stages)))
+        Self(stages)
     }
 
-    /// The record of the current request, to continue it on another task.
-    pub(crate) fn current() -> Self {
-        CURRENT.try_with(Self::clone).unwrap_or_else(|_| Self::new(clock::now()))
+    /// Returns when the header of the request arrived.
+    pub(crate) fn start(&self) -> Instant {
+        self.0[0].1
     }
 
-    /// Runs `work` and records its stages.
-    pub(crate) fn record<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, work)
+    /// Runs a step of the request, and records its stages.
+    pub(crate) fn record<T>(&mut self, step: impl FnOnce() -> T) -> T {
+        let mut swap = || CURRENT.with_borrow_mut(|current| std::mem::swap(current, self));
+        swap();
+        scopeguard::defer!(swap());
+        step()
+    }
+
+    /// Continues the current request on a task, which also ends its work if the request is cancelled.
+    ///
+    /// # Errors
+    /// `work` has panicked, or the member stops.
+    pub(crate) async fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Result<T, JoinError> {
+        let (result, Self(stages)) = spawn_task(async move {
+            let (mut work, mut stages) = (pin!(work), Self::new(clock::now()));
+            (poll_fn(|cx| stages.record(|| work.as_mut().poll(cx))).await, stages)
+        })
+        .await?;
+        stages.into_iter().skip(1).for_each(|(stage, time)| stage.began_at(time));
+        Ok(result)
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
     pub(crate) fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
-        let stages = self.0.lock();
-        let ends = stages.iter().skip(1).map(|(_, start)| *start).chain([end]);
-        stages.iter().zip(ends).map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start))).collect()
-    }
-
-    fn push(&self, stage: Stage, time: Instant) {
-        let mut stages = self.0.lock();
-        if stages.len() < STAGES_MAX {
-            stages.push((stage, time));
-        }
+        let ends = self.0.iter().skip(1).map(|(_, start)| *start).chain([end]);
+        self.0.iter().zip(ends).map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start))).collect()
     }
 }
 
@@ -108,37 +125,38 @@ pub(crate) struct RequestTimer<'a> {
     /// `None` for the read of a range.
     kind: Option<&'static str>,
     start: Instant,
-    succeeded: bool,
+    success: Option<Instant>,
 }
 
 impl RequestTimer<'_> {
-    pub(crate) fn succeeded(mut self) {
-        self.succeeded = true;
+    /// Ends the measurement at this time. Callers pass a time that they have read anyway.
+    pub(crate) fn succeeded(mut self, at: Instant) {
+        self.success = Some(at);
     }
 }
 
 impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
-        let Self { metrics, kind, start, succeeded } = *self;
+        let Self { metrics, kind, start, success } = *self;
         let find = || match kind {
-            Some(kind) => metrics.request_duration.with_label_values(&[kind, label(succeeded)]),
-            None => metrics.range_duration.with_label_values(&[label(succeeded)]),
+            Some(kind) => metrics.request_duration.with_label_values(&[kind, label(success.is_some())]),
+            None => metrics.range_duration.with_label_values(&[label(success.is_some())]),
         };
-        let seconds = start.elapsed().as_secs_f64();
-        metrics.request_series.durations.update((succeeded, kind), find, |histogram| histogram.observe(seconds));
+        let seconds = (success.unwrap_or_else(clock::now) - start).as_secs_f64();
+        metrics.request_series.durations.update((success.is_some(), kind), find, |histogram| histogram.observe(seconds));
     }
 }
 
 impl Metrics {
     /// Starts to measure a request of this kind, such as `Put`.
-    pub(crate) fn time_request(&self, kind: &'static str) -> RequestTimer<'_> {
-        RequestTimer { metrics: self, kind: Some(kind), start: clock::now(), succeeded: false }
+    pub(crate) fn time_request(&self, kind: &'static str, start: Instant) -> RequestTimer<'_> {
+        RequestTimer { metrics: self, kind: Some(kind), start, success: None }
     }
 
     /// Counts the read of a range, and starts to measure it.
-    pub(crate) fn time_range(&self) -> RequestTimer<'_> {
+    pub(crate) fn time_range(&self, start: Instant) -> RequestTimer<'_> {
         self.range.inc();
-        RequestTimer { metrics: self, kind: None, start: clock::now(), succeeded: false }
+        RequestTimer { metrics: self, kind: None, start, success: None }
     }
 
     /// Records the time that an operation took to apply.

@@ -349,7 +349,7 @@ mod tests {
     #[test]
     fn grpc_methods_are_present_before_the_first_call() {
         let metrics = metrics(false);
-        let put = metrics.grpc.find("/etcdserverpb.KV/Put").unwrap();
+        let put = metrics.grpc.of("/etcdserverpb.KV/Put");
         put.started.inc();
         put.handled(5).inc();
         let text = metrics.render();
@@ -369,7 +369,7 @@ mod tests {
     #[test]
     fn call_latencies_are_measured_with_extensive_metrics() {
         let metrics = metrics(true);
-        metrics.grpc.find("/etcdserverpb.KV/Put").unwrap().handling_seconds.as_ref().unwrap().observe(0.1);
+        metrics.grpc.of("/etcdserverpb.KV/Put").handling_seconds.as_ref().unwrap().observe(0.1);
         assert!(metrics.render().contains("grpc_server_handling_seconds_count{grpc_method=\"Put\""));
     }
 }

@@ -5,7 +5,7 @@
 //! generated type has forty optional fields, so commands are encoded and decoded here field by
 //! field.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::{
     DecodeError, Message,
     encoding::{
@@ -187,7 +187,7 @@ impl Command {
         }
     }
 
-    fn encode_body(&self, out: &mut BytesMut) {
+    fn encode_body(&self, out: &mut Vec<u8>) {
         match self {
             Self::Put(m) => m.encode_raw(out),
             Self::DeleteRange(m) => m.encode_raw(out),
@@ -282,7 +282,7 @@ fn auth_from(tag: u32, body: Bytes) -> Result<Option<AuthCommand>, DecodeError> 
 /// A message of any type that can be encoded.
 trait Body {
     fn encoded_len(&self) -> usize;
-    fn encode_to(&self, out: &mut BytesMut);
+    fn encode_to(&self, out: &mut Vec<u8>);
 }
 
 impl<M: Message> Body for M {
@@ -290,7 +290,7 @@ impl<M: Message> Body for M {
         Message::encoded_len(self)
     }
 
-    fn encode_to(&self, out: &mut BytesMut) {
+    fn encode_to(&self, out: &mut Vec<u8>) {
         self.encode_raw(out);
     }
 }
@@ -321,14 +321,14 @@ impl Proposal {
         let header_len = Message::encoded_len(&header);
         let (tag, body_len) = (self.command.tag(), self.command.body_len());
         let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
-        let mut out = BytesMut::with_capacity(framed(TAG_HEADER, header_len) + framed(tag, body_len));
+        let mut out = Vec::with_capacity(framed(TAG_HEADER, header_len) + framed(tag, body_len));
         encode_key(TAG_HEADER, WireType::LengthDelimited, &mut out);
         encode_varint(header_len as u64, &mut out);
         header.encode_raw(&mut out);
         encode_key(tag, WireType::LengthDelimited, &mut out);
         encode_varint(body_len as u64, &mut out);
         self.command.encode_body(&mut out);
-        out.freeze()
+        out.into()
     }
 
     /// Returns the id of an encoded proposal without decoding the rest. `None` if the bytes do not

@@ -21,9 +21,9 @@ const VALUE_FIELD: u32 = 5;
 
 /// Encodes a record in a single allocation. [`key_of`] returns its key without a copy.
 pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> Bytes {
-    let mut out = BytesMut::with_capacity(record_len(key, value, revision, version));
+    let mut out = Vec::with_capacity(record_len(key, value, revision, version));
     write_record(&mut out, key, value, revision, version);
-    out.freeze()
+    out.into()
 }
 
 /// Returns the length of a record.

@@ -114,7 +114,7 @@ impl Lmdb {
         let page_bytes = env.stat().page_size as usize;
         let file =
             OpenFile { trees, second_records, etcd_size, page_bytes, dictionaries: Dictionaries::default(), place, handle };
-        let environment = Environment { readers: Readers::new(&env), file: Arc::new(file), writeback: None, env };
+        let environment = Environment { readers: Arc::new(Readers::new(&env)), file: Arc::new(file), writeback: None, env };
         Ok(Self { environment, packing: Mutex::default() })
     }
 

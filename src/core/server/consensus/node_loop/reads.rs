@@ -1,29 +1,24 @@
 //! Linearizable reads that wait for a read index, and the rounds that fetch it.
 //!
 //! A round confirms the leader's commit index as of its start. So a read joins only a round that
-//! starts after the read arrived (section 6.4 of Ongaro's dissertation on Raft). Two rounds run at
-//! a time; reads that arrive meanwhile share the next one.
+//! starts after the read arrived (section 6.4 of Ongaro's dissertation on Raft). One round runs at
+//! a time, as in etcd; reads that arrive meanwhile share the next one.
 //!
 //! A slow round is requested again, because its request may be lost. The first answer counts, even
 //! to the first request: between distant or busy members it is only slow.
 
-use std::{
-    collections::VecDeque,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use crate::server::consensus::mailbox::{ReadError, ReadWaiter};
 use quorate_raft::ReadReady;
 
-/// Rounds in progress at a time.
-const ROUNDS_MAX: usize = 2;
 /// Rounds without an answer for this long are requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 pub(super) struct PendingReads {
     waiting: Vec<ReadWaiter>,
-    rounds: VecDeque<Round>,
+    round: Option<Round>,
     last_request: u64,
     /// When the last request was sent.
     last_sent: Option<Instant>,
@@ -45,11 +40,11 @@ impl PendingReads {
     /// Starts a round for all waiting reads, if there is a leader. Returns the number of the
     /// request to send.
     pub(crate) fn begin(&mut self, leader: u64, now: Instant) -> Option<u64> {
-        if self.waiting.is_empty() || self.rounds.len() >= ROUNDS_MAX || leader == 0 {
+        if self.waiting.is_empty() || self.has_round() || leader == 0 {
             return None;
         }
         let request = self.next_request(now);
-        self.rounds.push_back(Round { request, leader, waiters: std::mem::take(&mut self.waiting) });
+        self.round = Some(Round { request, leader, waiters: std::mem::take(&mut self.waiting) });
         Some(request)
     }
 
@@ -64,10 +59,14 @@ impl PendingReads {
         self.waiting.is_empty()
     }
 
-    /// Completes the round of this request and all earlier ones.
+    /// Whether a round is in progress, so that new reads must wait.
+    pub(crate) fn has_round(&self) -> bool {
+        self.round.is_some()
+    }
+
+    /// Completes the round, unless this is a late answer to an earlier one.
     pub(crate) fn answer(&mut self, read: ReadReady) {
-        while self.rounds.front().is_some_and(|round| round.request <= read.request) {
-            let round = self.rounds.pop_front().expect("just seen");
+        if let Some(round) = self.round.take_if(|round| round.request <= read.request) {
             for waiter in round.waiters {
                 // The caller may have given up.
                 let _ = waiter.send(Ok(read.index));
@@ -75,35 +74,28 @@ impl PendingReads {
         }
     }
 
-    /// Removes reads whose callers have given up. Returns the number of a new request if the rounds
-    /// in progress are late.
+    /// Removes reads whose callers have given up. Returns the number of a new request if the round
+    /// in progress is late.
     pub(crate) fn retry(&mut self, now: Instant) -> Option<u64> {
         self.waiting.retain(|waiter| !waiter.is_closed());
-        self.rounds.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.is_closed()));
-        self.rounds.retain(|round| !round.waiters.is_empty());
+        self.round.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.is_closed()));
+        self.round.take_if(|round| round.waiters.is_empty());
         let is_late = self.last_sent.is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
-        (is_late && !self.rounds.is_empty()).then(|| self.next_request(now))
+        (is_late && self.has_round()).then(|| self.next_request(now))
     }
 
-    /// Fails rounds that asked another leader. Rounds that asked the same leader in an earlier term
-    /// start again. Without a leader, rounds wait for the next one.
+    /// Fails the round if it asked another leader. If it asked the same leader in an earlier term, it
+    /// starts again. Without a leader, it waits for the next one.
     pub(crate) fn leader_changed(&mut self, leader: u64) {
-        if leader == 0 {
-            return;
-        }
-        for round in std::mem::take(&mut self.rounds) {
-            if round.leader == leader {
-                self.waiting.extend(round.waiters);
-                continue;
-            }
-            for waiter in round.waiters {
-                let _ = waiter.send(Err(ReadError::LeaderChanged));
-            }
+        match self.round.take_if(|_| leader != 0) {
+            Some(round) if round.leader == leader => self.waiting.extend(round.waiters),
+            Some(round) => round.waiters.into_iter().for_each(|waiter| _ = waiter.send(Err(ReadError::LeaderChanged))),
+            None => {}
         }
     }
 
     pub(crate) fn fail(&mut self, error: ReadError) {
-        let rounds = std::mem::take(&mut self.rounds).into_iter().flat_map(|round| round.waiters);
+        let rounds = self.round.take().into_iter().flat_map(|round| round.waiters);
         for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
             let _ = waiter.send(Err(error));
         }
@@ -137,29 +129,17 @@ mod tests {
     }
 
     #[test]
-    fn later_round_answers_earlier_rounds() {
+    fn round_needs_a_leader_and_the_end_of_the_last_one() {
         let (mut reads, now) = (PendingReads::default(), Instant::now());
-        let mut first = arrive(&mut reads);
-        reads.begin(1, now);
+        let _first = arrive(&mut reads);
+        assert_eq!(reads.begin(0, now), None);
+        let earlier = ReadReady { request: reads.begin(1, now).unwrap(), index: 9 };
         let mut second = arrive(&mut reads);
-        let later = reads.begin(1, now).unwrap();
-        reads.answer(ReadReady { request: later, index: 9 });
-        assert_eq!((first.try_recv(), second.try_recv()), (Ok(Ok(9)), Ok(Ok(9))));
-    }
-
-    #[test]
-    fn rounds_are_bounded_and_need_a_leader() {
-        let (mut reads, now) = (PendingReads::default(), Instant::now());
-        let _answers: Vec<_> = (0..=ROUNDS_MAX)
-            .map(|_| {
-                let answer = arrive(&mut reads);
-                assert_eq!(reads.begin(0, now), None);
-                reads.begin(1, now);
-                answer
-            })
-            .collect();
-        assert_eq!(reads.rounds.len(), ROUNDS_MAX);
-        assert!(!reads.is_idle());
+        assert_eq!(reads.begin(1, now), None);
+        reads.answer(earlier);
+        reads.begin(1, now).unwrap();
+        reads.answer(earlier);
+        assert_eq!(second.try_recv(), Err(TryRecvError::Empty), "a repeated answer is too old for the next round");
     }
 
     #[test]
@@ -171,7 +151,7 @@ mod tests {
         assert_eq!(reads.retry(now + RETRY_AFTER / 2), None);
         let again = reads.retry(now + RETRY_AFTER).unwrap();
         assert!(again > lost);
-        assert_eq!(reads.rounds[0].waiters.len(), 1);
+        assert_eq!(reads.round.as_ref().unwrap().waiters.len(), 1);
         reads.answer(ReadReady { request: again, index: 4 });
         assert_eq!(waits.try_recv(), Ok(Ok(4)));
         assert_eq!(reads.retry(now + 9 * RETRY_AFTER), None, "no read waits");
@@ -189,8 +169,8 @@ mod tests {
             assert!(reads.retry(now).is_some());
         }
         let mut late = arrive(&mut reads);
-        let second = reads.begin(1, now).unwrap();
         reads.answer(ReadReady { request: first, index: 3 });
+        let second = reads.begin(1, now).unwrap();
         assert_eq!((read.try_recv(), late.try_recv()), (Ok(Ok(3)), Err(TryRecvError::Empty)));
         reads.answer(ReadReady { request: second - 1, index: 4 });
         assert_eq!(late.try_recv(), Err(TryRecvError::Empty), "that question was asked before the read came");

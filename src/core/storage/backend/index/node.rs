@@ -121,7 +121,18 @@ impl<'a> Reader<'a> {
         let (start, mut rest) = (self.rest, self.rest);
         let (mut matched, mut last) = (common_prefix(&self.key, key), self.value.take()?);
         let mut left = rest.len();
-        while !rest.is_empty() {
+        loop {
+            // Most pairs are passed in this loop, which needs a third of the instructions.
+            while let [shared, suffix, value, ref tail @ ..] = *rest
+                && (shared | suffix | value) < 0x80
+                && usize::from(shared) > matched
+            {
+                let (pair, after) = tail.split_at_checked(usize::from(suffix) + usize::from(value))?;
+                (last, rest, left) = (&pair[suffix.into()..], after, after.len());
+            }
+            if rest.is_empty() {
+                break;
+            }
             let (shared, suffix, value) = take_pair(&mut rest)?;
             if shared <= matched {
                 let more = if shared == matched { common_prefix(suffix, &key[matched..]) } else { 0 };

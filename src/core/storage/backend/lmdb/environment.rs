@@ -1,9 +1,13 @@
 //! An open LMDB file: what its read transactions, its commits and the packing of records share.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc, Weak,
+    atomic::{AtomicUsize, Ordering},
+};
 
 use arc_swap::ArcSwap;
-use heed::{Database, Env, RwTxn, WithoutTls, types::Bytes as Raw};
+use crossbeam_utils::CachePadded;
+use heed::{Database, Env, RoTxn, RwTxn, WithoutTls, types::Bytes as Raw};
 use parking_lot::Mutex;
 
 use super::{
@@ -22,7 +26,7 @@ pub(super) type Tree = Database<Raw, Raw>;
 pub(super) struct Environment {
     pub env: Env<WithoutTls>,
     pub file: Arc<OpenFile>,
-    pub readers: Readers,
+    pub readers: Arc<Readers>,
     /// Present if commits are not synced.
     pub writeback: Option<Mutex<Writeback>>,
 }
@@ -70,17 +74,48 @@ pub(super) struct Readers {
     pub newest: ArcSwap<u64>,
     /// Earlier commits that are still being read, oldest first.
     older: Mutex<Vec<Arc<u64>>>,
+    /// Transactions of the newest commit that wait to be used again. To begin a new one, a thread would
+    /// have to take LMDB's lock, and find the roots of the trees again.
+    idle: [CachePadded<Mutex<Option<IdleTxn>>>; IDLE_SLOTS],
 }
+
+/// A transaction with the commit that it reads.
+type IdleTxn = (Weak<u64>, ReadTxn);
+
+/// Threads share a slot for idle transactions only if there are more threads than this.
+const IDLE_SLOTS: usize = 128;
+
+pub(super) type ReadTxn = RoTxn<'static, WithoutTls>;
 
 impl Readers {
     pub(super) fn new(env: &Env<WithoutTls>) -> Self {
-        Self { newest: ArcSwap::from_pointee(allocated(env)), older: Mutex::default() }
+        Self {
+            newest: ArcSwap::from_pointee(allocated(env)),
+            older: Mutex::default(),
+            idle: std::array::from_fn(|_| Default::default()),
+        }
     }
 
     fn committed(&self, allocated: u64) {
         let mut older = self.older.lock();
         older.push(self.newest.swap(Arc::new(allocated)));
         older.retain(|commit| Arc::strong_count(commit) > 1);
+        self.idle.iter().for_each(|slot| *slot.lock() = None);
+    }
+
+    /// Returns this thread's idle transaction if it reads `commit`.
+    pub(super) fn take_idle(&self, commit: &Arc<u64>) -> Option<ReadTxn> {
+        let (of, txn) = self.idle[slot_of_thread()].lock().take()?;
+        (of.as_ptr() == Arc::as_ptr(commit)).then_some(txn)
+    }
+
+    /// Keeps a transaction for the next read, unless there is a later commit, whose pages it would block.
+    pub(super) fn keep_idle(&self, commit: &Arc<u64>, txn: ReadTxn) {
+        // A commit empties the slots after it has replaced `newest`, so the check needs the lock.
+        let mut slot = self.idle[slot_of_thread()].lock();
+        if Arc::ptr_eq(&self.newest.load(), commit) {
+            *slot = Some((Arc::downgrade(commit), txn));
+        }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -93,6 +128,12 @@ impl Readers {
     pub(super) fn oldest(&self) -> Option<u64> {
         self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| **commit)
     }
+}
+
+fn slot_of_thread() -> usize {
+    static THREADS: AtomicUsize = AtomicUsize::new(0);
+    thread_local!(static SLOT: usize = THREADS.fetch_add(1, Ordering::Relaxed) % IDLE_SLOTS);
+    SLOT.with(|slot| *slot)
 }
 
 /// The file size according to LMDB.

@@ -50,9 +50,9 @@ impl Packing {
     /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
     pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
         let disk = LmdbRead::begin(environment)?;
-        let trees = environment.file.record_trees(&disk.txn)?;
-        if trees.front.is_empty(&disk.txn).map_err(fault(&environment.file.place, "read"))? {
-            let size = trees.back.stat(&disk.txn).map_err(fault(&environment.file.place, "read"))?;
+        let trees = environment.file.record_trees(disk.txn())?;
+        if trees.front.is_empty(disk.txn()).map_err(fault(&environment.file.place, "read"))? {
+            let size = trees.back.stat(disk.txn()).map_err(fault(&environment.file.place, "read"))?;
             if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
                 *self = Self { deleted: 0, measuring: Some(Measurement::default()) };
             }
@@ -146,7 +146,7 @@ mod tests {
             }
             let (found, expected) = (LmdbRead::begin(&lmdb.environment).unwrap(), model.read().unwrap());
             rounds_with_two_trees +=
-                usize::from(!lmdb.environment.file.record_trees(&found.txn).unwrap().front.is_empty(&found.txn).unwrap());
+                usize::from(!lmdb.environment.file.record_trees(found.txn()).unwrap().front.is_empty(found.txn()).unwrap());
             assert_eq!(found.last(Table::Record).unwrap(), expected.last(Table::Record).unwrap());
             for from in [0, round * 3, round * 8, u64::MAX].map(key) {
                 let [found, expected] = [&found, &*expected].map(|disk: &dyn DurableRead| {

@@ -5,35 +5,52 @@
 
 use std::{ops::Bound, ptr, sync::Arc};
 
-use heed::{RoRange, RoTxn, WithoutTls, types::Bytes as Raw};
+use heed::{RoRange, types::Bytes as Raw};
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, Result, Row, Rows, Table, pages},
-    environment::{Environment, OpenFile, Tree, fault, page_error},
+    environment::{Environment, OpenFile, ReadTxn, Readers, Tree, fault, page_error},
     read_ahead::ReadAhead,
     rows::{checked, checked_joined_row, checked_row},
 };
 
 pub(crate) struct LmdbRead {
-    pub txn: RoTxn<'static, WithoutTls>,
+    /// `None` only while this is dropped.
+    txn: Option<ReadTxn>,
     file: Arc<OpenFile>,
-    /// Marks the commit as being read; see [`super::environment::Readers`].
-    _commit: Arc<u64>,
+    readers: Arc<Readers>,
+    /// Marks the commit as being read.
+    commit: Arc<u64>,
+}
+
+impl Drop for LmdbRead {
+    fn drop(&mut self) {
+        self.txn.take().into_iter().for_each(|txn| self.readers.keep_idle(&self.commit, txn));
+    }
 }
 
 impl LmdbRead {
-    pub(crate) fn begin(environment: &Environment) -> Result<Self> {
+    pub(crate) fn begin(Environment { env, file, readers, .. }: &Environment) -> Result<Self> {
         // This is loaded first, so the transaction may count as older than it is, but never newer.
-        let commit = environment.readers.newest.load_full();
-        let txn = environment.env.clone().static_read_txn().map_err(fault(&environment.file.place, "read"))?;
-        Ok(Self { txn, file: Arc::clone(&environment.file), _commit: commit })
+        let commit = readers.newest.load_full();
+        let txn = readers.take_idle(&commit).map_or_else(|| env.clone().static_read_txn(), Ok);
+        Ok(Self {
+            txn: Some(txn.map_err(fault(&file.place, "read"))?),
+            file: Arc::clone(file),
+            readers: Arc::clone(readers),
+            commit,
+        })
+    }
+
+    pub(crate) fn txn(&self) -> &ReadTxn {
+        self.txn.as_ref().expect("only dropping takes it")
     }
 
     /// Returns the rows of one tree from `from` on.
     pub(crate) fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
         // LMDB does not accept an empty key.
         let start = if from.is_empty() { Bound::Unbounded } else { Bound::Included(from) };
-        let rows = tree.range(&self.txn, &(start, Bound::Unbounded)).map_err(fault(&self.file.place, "read"))?;
+        let rows = tree.range(self.txn(), &(start, Bound::Unbounded)).map_err(fault(&self.file.place, "read"))?;
         let mut scan = TreeScan {
             file: &self.file,
             table,
@@ -44,7 +61,7 @@ impl LmdbRead {
             leaf: &[],
             read_ahead: ReadAhead::default(),
         };
-        scan.counted = from.is_empty().then(|| tree.len(&self.txn)).transpose().map_err(fault(&self.file.place, "read"))?;
+        scan.counted = from.is_empty().then(|| tree.len(self.txn())).transpose().map_err(fault(&self.file.place, "read"))?;
         scan.first = scan.advance()?;
         if from.is_empty() {
             return Ok(scan);
@@ -54,7 +71,7 @@ impl LmdbRead {
         let before = match scan.first.and_then(|(key, _)| pages::row_before(scan.leaf, key)) {
             Some(row) => Some(checked_row(table, row)?),
             None => {
-                let row = tree.get_lower_than(&self.txn, from).map_err(fault(&self.file.place, "read"))?;
+                let row = tree.get_lower_than(self.txn(), from).map_err(fault(&self.file.place, "read"))?;
                 row.map(|row| scan.check(row)).transpose()?
             }
         };
@@ -69,7 +86,7 @@ impl DurableRead for LmdbRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
         let second = self.file.second_records.filter(|_| table == Table::Record);
         for tree in [self.file.trees[table as usize], second].into_iter().flatten() {
-            if let Some(stored) = tree.get(&self.txn, key).map_err(fault(&self.file.place, "read"))? {
+            if let Some(stored) = tree.get(self.txn(), key).map_err(fault(&self.file.place, "read"))? {
                 self.file.check_length(stored)?;
                 return checked(table, key, stored).map(Some);
             }
@@ -78,7 +95,7 @@ impl DurableRead for LmdbRead {
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
-        Ok(match self.file.trees_of(&self.txn, table)? {
+        Ok(match self.file.trees_of(self.txn(), table)? {
             [Some(front), Some(back)] => Box::new(self.scan_tree(table, front, from)?.chain(self.scan_tree(table, back, from)?)),
             [None, Some(tree)] => Box::new(self.scan_tree(table, tree, from)?),
             [_, None] => Box::new(std::iter::empty()),
@@ -86,7 +103,7 @@ impl DurableRead for LmdbRead {
     }
 
     fn row_count(&self, table: Table) -> Result<Option<u64>> {
-        let counts = self.file.trees_of(&self.txn, table)?.into_iter().flatten().map(|tree| tree.len(&self.txn));
+        let counts = self.file.trees_of(self.txn(), table)?.into_iter().flatten().map(|tree| tree.len(self.txn()));
         counts.sum::<heed::Result<_>>().map(Some).map_err(fault(&self.file.place, "read"))
     }
 
@@ -95,8 +112,8 @@ impl DurableRead for LmdbRead {
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        let [_, Some(tree)] = self.file.trees_of(&self.txn, table)? else { return Ok(None) };
-        let row = tree.last(&self.txn).map_err(fault(&self.file.place, "read"))?;
+        let [_, Some(tree)] = self.file.trees_of(self.txn(), table)? else { return Ok(None) };
+        let row = tree.last(self.txn()).map_err(fault(&self.file.place, "read"))?;
         row.map(|row| self.file.check_length(row.1).and_then(|()| checked_row(table, row))).transpose()
     }
 }

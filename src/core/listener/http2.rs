@@ -1,0 +1,156 @@
+//! Serves an HTTP/2 connection with the `h2` library: begins its calls, and sends their responses.
+//!
+//! hyper, which serves HTTP/1, could do this too. But its layers above `h2` cost a fifth of a get.
+
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, Waker, ready},
+    time::{Duration, Instant},
+};
+
+use bytes::Buf;
+use h2::{
+    Ping, PingPong, Reason, SendStream,
+    server::{Connection, SendResponse},
+};
+use http::{Request, Response};
+use http_body::Body;
+use parking_lot::Mutex;
+use tokio::time::{sleep, sleep_until};
+
+use super::{body::Incoming, calls::CallQueue, connections::UnreadData, socket::ClientStream};
+use crate::security::tls::Stream;
+
+/// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
+pub(super) struct Http2Connection<H> {
+    pub h2: Connection<ClientStream<Stream>, UnreadData>,
+    pub calls: CallQueue,
+    pub handle: H,
+}
+
+impl<H> Unpin for Http2Connection<H> {}
+
+impl<H, F, B> Future for Http2Connection<H>
+where
+    H: Fn(Request<Incoming>) -> F,
+    F: Future<Output = Response<B>> + Send + Unpin + 'static,
+    B: Body<Data = UnreadData> + Send + Unpin + 'static,
+{
+    type Output = Result<(), h2::Error>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        while let Some((request, respond)) = ready!(self.h2.poll_accept(cx)).transpose()? {
+            let response = (self.handle)(request.map(Incoming::Http2));
+            self.calls.add(Exchange::Handling(response, respond));
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// A call, from its request until its response is queued. It ends early if the client cancels it.
+enum Exchange<F, B> {
+    Handling(F, SendResponse<UnreadData>),
+    Sending(Sending<B>),
+}
+
+impl<F, B> Future for Exchange<F, B>
+where
+    F: Future<Output = Response<B>> + Unpin,
+    B: Body<Data = UnreadData> + Unpin,
+{
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        loop {
+            let (response, respond) = match &mut *self {
+                Self::Handling(response, respond) => (response, respond),
+                // After an error the stream is gone, and the connection reports its own errors.
+                Self::Sending(sending) => return sending.poll_send(cx).map(drop),
+            };
+            let Poll::Ready(response) = Pin::new(response).poll(cx) else { return respond.poll_reset(cx).map(drop) };
+            let (head, body) = response.into_parts();
+            match respond.send_response(Response::from_parts(head, ()), body.is_end_stream()) {
+                Ok(stream) if !body.is_end_stream() => {
+                    *self = Self::Sending(Sending { body, stream, next: None, is_first: true });
+                }
+                // A stream that is dropped without a response is reset.
+                _ => return Poll::Ready(()),
+            }
+        }
+    }
+}
+
+/// The body of a response that is being sent.
+struct Sending<B> {
+    body: B,
+    stream: SendStream<UnreadData>,
+    /// Data that waits until the client's flow-control window is open.
+    next: Option<UnreadData>,
+    /// The first data is queued at once. It is in memory anyway, and most responses have no more.
+    is_first: bool,
+}
+
+impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
+    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), h2::Error>> {
+        loop {
+            if self.next.is_some() && !std::mem::take(&mut self.is_first) {
+                // A larger claim would take the connection's window from other calls.
+                self.stream.reserve_capacity(1);
+                while self.stream.capacity() == 0 {
+                    ready!(self.stream.poll_capacity(cx)).ok_or(Reason::CANCEL)??;
+                }
+            }
+            if let Some(data) = self.next.take() {
+                let is_last = self.body.is_end_stream();
+                self.stream.send_data(data, is_last)?;
+                if is_last {
+                    return Poll::Ready(Ok(()));
+                }
+            }
+            let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
+                return self.stream.poll_reset(cx).map_ok(drop);
+            };
+            match frame.map(|frame| frame.map(http_body::Frame::into_data)) {
+                Some(Ok(Ok(data))) => self.next = Some(data).filter(|data| data.has_remaining()),
+                Some(Ok(Err(trailers))) => {
+                    return Poll::Ready(self.stream.send_trailers(trailers.into_trailers().unwrap_or_default()));
+                }
+                Some(Err(_)) => {
+                    self.stream.send_reset(Reason::INTERNAL_ERROR);
+                    return Poll::Ready(Ok(()));
+                }
+                None => return Poll::Ready(self.stream.send_data(UnreadData::default(), true)),
+            }
+        }
+    }
+}
+
+/// Returns when the client has sent nothing for `interval`, and nothing within `timeout` after a ping.
+/// If one of them is zero, it never returns. Source: gRPC for Go, `keepalive.ServerParameters`.
+pub(super) async fn wait_until_silent(
+    mut pings: PingPong,
+    last_read: Arc<Mutex<Instant>>,
+    (interval, timeout): (Duration, Duration),
+) {
+    let last_read = || *last_read.lock();
+    while let Some(due) = last_read().checked_add(interval).filter(|_| !interval.is_zero() && !timeout.is_zero()) {
+        let before = last_read();
+        sleep_until(due.into()).await;
+        if last_read() == before {
+            // h2 refuses a ping while the answer to the last one is missing. That is then awaited instead.
+            let _ = pings.poll_pong(&mut Context::from_waker(Waker::noop()));
+            let _ = pings.send_ping(Ping::opaque());
+            let mut left = timeout;
+            while last_read() == before {
+                if left.is_zero() {
+                    return;
+                }
+                // After an answer, the next ping may be due before the timeout.
+                sleep(left.min(interval)).await;
+                left = left.saturating_sub(interval);
+            }
+        }
+    }
+    std::future::pending::<()>().await;
+}
