@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, env, error::Error, fs, path::PathBuf};
 
-const FILES: [&str; 9] = [
+const FILES: [&str; 8] = [
     "etcd/kv.proto",
     "etcd/auth.proto",
     "etcd/membership.proto",
@@ -10,7 +10,6 @@ const FILES: [&str; 9] = [
     "etcd/lock.proto",
     "etcd/election.proto",
     "quorate/peer.proto",
-    "quorate/migration.proto",
     "quorate/storage.proto",
 ];
 

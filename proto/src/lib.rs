@@ -45,11 +45,6 @@ pub mod peer {
     tonic::include_proto!("quorate.peer");
 }
 
-/// Live migration from another cluster.
-pub mod migration {
-    tonic::include_proto!("quorate.migration");
-}
-
 /// Usage, prefix quotas and repair.
 pub mod storage {
     tonic::include_proto!("quorate.storage");
@@ -63,6 +58,10 @@ pub mod metadata {
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
     /// Present in a `Status` response while the cluster is in etcd mode.
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
+    /// Present in every `Status` response of Quorate, which otherwise reports etcd's version.
+    pub const QUORATE: &str = "quorate-server";
+    /// The beginning of the error with which `EndEtcdMode` is refused until all members run Quorate.
+    pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";
 }
 
 /// The client API as an encoded `FileDescriptorSet`, for the reflection service.

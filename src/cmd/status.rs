@@ -12,7 +12,7 @@ use super::support::{
     cluster::{
         overview,
         status::StatusCollector,
-        view::{MemberView, View},
+        view::{MemberStatus, MemberView, View},
     },
     context::Context,
     error::{CliError, Kind, note},
@@ -122,12 +122,7 @@ fn print_page(context: &Context, view: &View, writes_per_second: Option<f64>) ->
 /// Without details, a row fits 80 columns.
 fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'static> {
     let status = member.status();
-    let role = match status {
-        None => "down",
-        Some(_) if member.is_learner => "learner",
-        Some(_) if view.leader() == Some(member.id) => "leader",
-        Some(_) => "follower",
-    };
+    let role = view.role(member);
     let size = |bytes: Option<i64>| bytes.map_or(Value::Null.into(), Cell::Size);
     let mut row = row![
         "name" => member.name.as_str(),
@@ -144,6 +139,7 @@ fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'stat
             "revision" => status.map(|status| status.revision),
             "endpoint" => status.map(|status| status.endpoint.as_str()),
             "errors" => status.map(|status| status.errors.clone()),
+            "runs" => status.map(MemberStatus::program),
             "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
             "problem" => view.problem(member),
         ]);

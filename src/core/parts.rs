@@ -19,7 +19,10 @@ pub use crate::{
         watch::{message::WatchMessage, spec},
     },
     offline::recovery::force_new_cluster,
-    peer::{Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender, Transport, message_type},
+    peer::{
+        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender, StreamDecoder, StreamKind, Transport,
+        message_type,
+    },
     security::users::{
         Authenticator, RandomNumbers,
         passwords::{Hashing, PasswordError, Passwords},

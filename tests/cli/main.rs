@@ -48,7 +48,6 @@ mod kubernetes;
 mod lifecycle;
 mod locks;
 mod member_commands;
-mod migration;
 mod monitoring;
 mod networks;
 mod recover;

@@ -7,7 +7,8 @@
 //! |---|---|
 //! | `alerts` | Go, Prometheus, and strace with the right to attach to a process |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
-//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. One test needs kube-apiserver, or micromamba to install it |
+//! | `costs` | x86-64, and Valgrind or micromamba to install it |
+//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
 //! | `image` | root, `unshare` of util-linux, and curl |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |
@@ -25,6 +26,18 @@ mod clients;
 #[path = "../cli/common/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "each suite uses only a part of the helpers")]
 mod common;
+#[path = "../cli/conformance"]
+#[expect(dead_code, reason = "only the generator of requests is used")]
+mod conformance {
+    mod auth;
+    mod draw;
+    pub mod driver;
+    mod go_rand;
+    mod misc;
+    pub mod modes;
+    mod normal;
+    mod watching;
+}
 mod etcd;
 mod faults;
 mod image;

@@ -220,19 +220,32 @@ pub async fn prometheus() -> PathBuf {
 
 /// The API server of Kubernetes: the installed one, or else that of conda-forge.
 pub async fn kube_apiserver() -> PathBuf {
-    if is_installed("kube-apiserver") {
-        return "kube-apiserver".into();
+    conda_program("kube-apiserver", "kubernetes-server=1.34.3").await
+}
+
+/// Patroni, and the directory with the programs of PostgreSQL.
+pub async fn patroni() -> (PathBuf, PathBuf) {
+    let found = Probe::new(conda_program("pg_config", "postgresql=17").await).arg("--bindir").output().expect("it runs");
+    (python_home().await.join("bin/patroni"), String::from_utf8(found.stdout).expect("a path").trim().into())
+}
+
+/// Valgrind: the installed one, or else that of conda-forge.
+pub async fn valgrind() -> PathBuf {
+    conda_program("valgrind", "valgrind=3.27.1").await
+}
+
+async fn conda_program(program: &str, package: &str) -> PathBuf {
+    if is_installed(program) {
+        return program.into();
     }
-    let home = install_dir("kubernetes").join("env");
-    if !home.join("bin/kube-apiserver").exists() {
-        require("micromamba");
+    let home = install_dir(program).join("env");
+    if !home.join("bin").join(program).exists() {
+        assert!(is_installed("micromamba"), "`{program}` is not in PATH, and only micromamba could install it");
         let mut create = Command::new("micromamba");
-        create
-            .args(["create", "--quiet", "--yes", "--channel", "conda-forge", "kubernetes-server=1.34.3", "--prefix"])
-            .arg(&home);
+        create.args(["create", "--quiet", "--yes", "--channel", "conda-forge", package, "--prefix"]).arg(&home);
         install(create).await;
     }
-    home.join("bin/kube-apiserver")
+    home.join("bin").join(program)
 }
 
 fn source_dir(language: &str) -> PathBuf {

@@ -59,9 +59,8 @@ impl AppliedLog {
             // An expiry that an earlier leader proposed has no effect.
             Command::LeaseExpire(expiry) if expiry.term == entry.term => LoggedCommand::LeaseEnds(expiry.id),
             Command::Auth(change) => self.auth_decision(change, entry.index),
-            // There are no migrations and no HTTP requests in the simulator.
-            Command::Migration(_)
-            | Command::Tree(_)
+            // There are no HTTP requests in the simulator.
+            Command::Tree(_)
             | Command::Quota(_)
             | Command::Downgrade(_)
             | Command::LeaseExpire(_)
@@ -97,7 +96,7 @@ impl AppliedLog {
             AuthCommand::RoleDelete(request) => AuthCall::RoleDelete(request),
             AuthCommand::RoleGrantPermission(request) => AuthCall::RoleGrantPermission(request),
             AuthCommand::RoleRevokePermission(request) => AuthCall::RoleRevokePermission(request),
-            AuthCommand::Login(_) => unreachable!("simulated clusters are not in etcd mode"),
+            AuthCommand::Login(_) => unreachable!("simulated clusters in etcd mode have no users"),
             AuthCommand::TokenIssue(issue) => {
                 self.tokens.insert(issue.digest, index);
                 let over =

@@ -37,6 +37,8 @@ pub enum Kind {
     Repair,
     /// An operator changes the clients' prefix quota. Happens only in the scenario `quotas`.
     Quota,
+    /// An operator ends etcd mode. Happens only in the scenario `etcd-mode`.
+    Finish,
     /// Operators change the membership. They act on their own, so this kind has no weight.
     Members,
     /// Clients act as users, and administrators change permissions. Not a fault, but it can be
@@ -67,7 +69,7 @@ pub(crate) const WEIGHTS: [(u32, Kind); 14] = [
 ];
 
 impl Kind {
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,
@@ -84,6 +86,7 @@ impl Kind {
         Self::Defragment,
         Self::Repair,
         Self::Quota,
+        Self::Finish,
         Self::Members,
         Self::Users,
         Self::LostDisk,
@@ -108,6 +111,7 @@ impl Kind {
             Self::Defragment => "defragment",
             Self::Repair => "repair",
             Self::Quota => "quota",
+            Self::Finish => "finish",
             Self::Members => "members",
             Self::Users => "users",
             Self::LostDisk => "lost-disk",

@@ -105,6 +105,7 @@ pub(crate) struct Plan {
     pub learners_max: u64,
     /// Whether a majority of the voters loses its disks. Operators wait until then.
     pub loses_quorum: bool,
+    pub begins_in_etcd_mode: bool,
     /// Whether each new leader is isolated.
     pub isolates_new_leaders: bool,
     /// Number of users, and of roles. With 0 authentication stays off.
@@ -202,6 +203,7 @@ impl Plan {
             strict_reconfig: true,
             learners_max: 1,
             loses_quorum: false,
+            begins_in_etcd_mode: false,
             isolates_new_leaders: false,
             users: 0,
             administrators: 0,

@@ -7,7 +7,8 @@ use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
 
 use super::{applied_log::AppliedLog, configurations::Configurations, member::Member, network::Nanos};
-use quorate_raft::{LogKind, LogStore, Role};
+use quorate_raft::{LogEntry, LogKind, LogStore, Role};
+use quorate_state::etcd::to_etcd_entry;
 use quorate_state::mvcc::{ChangeKind, RevisionChanges};
 use quorate_verify::history::{Ledger, LedgerRevision};
 
@@ -27,6 +28,8 @@ pub(crate) struct Recorder {
     pub last_applied: (u64, u64),
     /// Set in runs with users.
     pub applied_log: Option<AppliedLog>,
+    /// The first applied entry that etcd does not know.
+    pub first_own: Option<LogEntry>,
     pub findings: Vec<String>,
     pub elections: u64,
     pub installs: u64,
@@ -102,6 +105,9 @@ impl Recorder {
         for entry in entries {
             if entry.kind == LogKind::ConfChange {
                 self.configurations.add_entry(entry.index);
+            }
+            if self.first_own.as_ref().is_none_or(|first| entry.index < first.index) && to_etcd_entry(entry.clone()).is_none() {
+                self.first_own = Some(entry.clone());
             }
             if let Some(applied_log) = &mut self.applied_log {
                 applied_log.record(&entry, now);

@@ -65,10 +65,12 @@ pub enum Scenario {
     Repairs,
     /// Not an etcd bug: a prefix quota refuses writes while members crash, catch up and are repaired.
     PrefixQuotas,
+    /// Not an etcd bug: the cluster is in etcd mode, which ends while members crash and catch up.
+    EtcdMode,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 23] = [
+    pub(crate) const ALL: [Self; 24] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -92,6 +94,7 @@ impl Scenario {
         Self::Users,
         Self::Repairs,
         Self::PrefixQuotas,
+        Self::EtcdMode,
     ];
 
     /// Returns the name on the command line.
@@ -120,6 +123,7 @@ impl Scenario {
             Self::Users => "users",
             Self::Repairs => "repairs",
             Self::PrefixQuotas => "quotas",
+            Self::EtcdMode => "etcd-mode",
         }
     }
 
@@ -146,6 +150,7 @@ impl Scenario {
             Self::Users => &["snapshot with users"],
             Self::Repairs => &["repaired"],
             Self::PrefixQuotas => &["over quota"],
+            Self::EtcdMode => &["etcd mode ended"],
         }
     }
 
@@ -163,6 +168,11 @@ impl Scenario {
             Self::PrefixQuotas => {
                 plan.weights =
                     vec![(6, Kind::Quota), (2, Kind::Crash), (1, Kind::Partition), (1, Kind::Defragment), (1, Kind::Repair)];
+            }
+            Self::EtcdMode => {
+                plan.weights =
+                    vec![(1, Kind::Finish), (3, Kind::Quota), (3, Kind::Crash), (2, Kind::Partition), (1, Kind::Pause)];
+                (plan.begins_in_etcd_mode, plan.users, plan.administrators, plan.operators) = (true, 0, 0, 0);
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);

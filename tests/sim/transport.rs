@@ -113,7 +113,7 @@ impl LeaderLink for SimulatedTransport {
         self.call(leader, |reply| LeaderRequest::LeaseTimeToLive(id, keys, reply))
     }
 
-    fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(&self, leader: u64, id: u64, _: Option<String>) -> LeaderFuture<wire::PromoteVerdict> {
         self.call(leader, |reply| LeaderRequest::PromoteMember(id, reply))
     }
 }

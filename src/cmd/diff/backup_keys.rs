@@ -9,7 +9,7 @@ use crate::cmd::support::{
 };
 use bytes::Bytes;
 use prost::Message;
-use quorate_core::offline::backup::{self, BackupContents};
+use quorate_core::offline::backup;
 use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
@@ -30,7 +30,7 @@ impl BackupKeys {
             length: 0,
         };
         let mut added = Ok(());
-        let read = BackupContents::open(path).map_err(failure)?.records(|_, _, record| {
+        let read = backup::records(path, |record| {
             added = keys.add(record, prefix);
             added.is_ok()
         });

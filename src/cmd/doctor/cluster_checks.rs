@@ -127,6 +127,10 @@ fn versions(members: &[Facts]) -> Verdict {
         return Verdict::ok(format!("{} runs an earlier build", old.name))
             .warning_if(true, "Finish the upgrade, one member at a time.");
     }
+    if members.iter().any(Facts::is_quorate) && !members.iter().all(Facts::is_quorate) {
+        let each: Vec<_> = members.iter().map(|member| format!("{} runs {}", member.name, member.status.program())).collect();
+        return Verdict::ok(each.join(", ")).note_if(true, "Run `quorate migrate status` for the next step.");
+    }
     if versions.len() == 1 {
         return Verdict::ok(format!("all run {}", members[0].status.version));
     }
@@ -196,17 +200,7 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
 fn alarms(view: &View) -> Verdict {
     let alarms = overview::alarms(view);
     let each: Vec<_> = alarms.iter().map(|(kind, member)| format!("{kind} of member {member}")).collect();
-    // `migrate live` raises both alarms under an id that no member has.
-    let is_freeze = |(kind, id): &(String, String)| {
-        kind == "CORRUPT"
-            && alarms.contains(&("NOSPACE".to_owned(), id.clone()))
-            && view.members.iter().all(|member| member.title() != *id)
-    };
     Verdict::ok(if each.is_empty() { "none".to_owned() } else { each.join(", ") })
-        .critical_if(
-            alarms.iter().any(is_freeze),
-            "`quorate migrate live` has frozen this cluster. Do not disarm the alarms; see its --status and --abort.",
-        )
         .critical_if(
             alarms.iter().any(|(kind, _)| kind == "CORRUPT"),
             "Run `quorate member repair NAME`. With etcd, replace the member, then run `quorate alarm disarm`.",

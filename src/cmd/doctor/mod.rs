@@ -30,8 +30,9 @@ use super::support::{
     context::Context,
     error::{CliError, Kind},
 };
-use finding::{Finding, Severity, Verdict};
+pub(super) use finding::{Finding, Severity, Verdict};
 use measure::Facts;
+pub(super) use report::print;
 
 /// Examine the cluster, and report each problem with its evidence and remedy
 ///
@@ -50,46 +51,60 @@ impl Args {
         let output = context.output()?;
         output.check_rows()?;
         let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-        let mut collector = StatusCollector::new(&context)?;
-        let findings = match settled_view(&mut collector).await {
-            Ok(mut view) => {
-                let members = self.measure(&context, &view).await?;
-                if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
-                    add_new_failures(&mut view, &settled_view(&mut collector).await);
-                }
-                diagnose(view, &members)
-            }
-            Err(error) => {
-                let remedy = "Check that --endpoints names voters that run, and check --user and the TLS flags.";
-                vec![Verdict::ok(error.to_string()).critical_if(true, remedy).of("access", None)]
-            }
-        };
-        report::print(&output, &findings)?;
-        match findings.iter().map(|finding| finding.verdict.severity).max() {
-            Some(Severity::Critical) => Err(CliError::already_reported(Kind::Command(2))),
-            Some(Severity::Warning) => Err(CliError::already_reported(Kind::General)),
-            _ => Ok(()),
-        }
+        let (_, findings) = examine(&context, !self.skip_hash).await?;
+        print(&output, &findings)?;
+        outcome(&findings)
     }
+}
 
-    async fn measure(&self, context: &Context, view: &View) -> Result<Vec<Facts>, CliError> {
-        let mut reachable = Vec::new();
-        for member in &view.members {
-            if let Some(status) = member.status() {
-                reachable.push((Client::for_endpoint(&context.global, &status.endpoint)?, member, status));
+/// Runs all checks. The view is empty if no member answers, which is a finding.
+///
+/// # Errors
+/// The options of the client are not valid.
+pub(super) async fn examine(context: &Context, with_hashes: bool) -> Result<(View, Vec<Finding>), CliError> {
+    let mut collector = StatusCollector::new(context)?;
+    Ok(match settled_view(&mut collector).await {
+        Ok(mut view) => {
+            let members = measure(context, &view, with_hashes).await?;
+            if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
+                add_new_failures(&mut view, &settled_view(&mut collector).await);
             }
+            let findings = diagnose(&mut view, &members);
+            (view, findings)
         }
-        reachable.sort_by_key(|(_, member, _)| &member.name);
-        let measuring =
-            reachable.iter().map(|(client, member, status)| measure::member(client, &context.global, view, member, status));
-        let mut members = join_all(measuring).await;
-        // Hashing comes last, because it would disturb the measurements. Learners refuse it.
-        if !self.skip_hash {
-            let voters = reachable.iter().zip(&mut members).filter(|((_, member, _), _)| !member.is_learner);
-            measure::hashes(voters.map(|((client, ..), facts)| (client, facts)).collect()).await;
+        Err(error) => {
+            let remedy = "Check that --endpoints names voters that run, and check --user and the TLS flags.";
+            (View::default(), vec![Verdict::ok(error.to_string()).critical_if(true, remedy).of("access", None)])
         }
-        Ok(members)
+    })
+}
+
+/// Returns the exit code: 1 for warnings, and 2 for critical findings.
+pub(super) fn outcome(findings: &[Finding]) -> Result<(), CliError> {
+    match findings.iter().map(|finding| finding.verdict.severity).max() {
+        Some(Severity::Critical) => Err(CliError::already_reported(Kind::Command(2))),
+        Some(Severity::Warning) => Err(CliError::already_reported(Kind::General)),
+        _ => Ok(()),
     }
+}
+
+async fn measure(context: &Context, view: &View, with_hashes: bool) -> Result<Vec<Facts>, CliError> {
+    let mut reachable = Vec::new();
+    for member in &view.members {
+        if let Some(status) = member.status() {
+            reachable.push((Client::for_endpoint(&context.global, &status.endpoint)?, member, status));
+        }
+    }
+    reachable.sort_by_key(|(_, member, _)| &member.name);
+    let measuring =
+        reachable.iter().map(|(client, member, status)| measure::member(client, &context.global, view, member, status));
+    let mut members = join_all(measuring).await;
+    // Hashing comes last, because it would disturb the measurements. Learners refuse it.
+    if with_hashes {
+        let voters = reachable.iter().zip(&mut members).filter(|((_, member, _), _)| !member.is_learner);
+        measure::hashes(voters.map(|((client, ..), facts)| (client, facts)).collect()).await;
+    }
+    Ok(members)
 }
 
 /// Asks a second time if a member runs but is not healthy. During a change of the leader, all
@@ -116,7 +131,7 @@ fn add_new_failures(view: &mut View, later: &Result<View, CliError>) {
     }
 }
 
-fn diagnose(mut view: View, members: &[Facts]) -> Vec<Finding> {
+fn diagnose(view: &mut View, members: &[Facts]) -> Vec<Finding> {
     // A member whose disk hangs still serves reads, until the next write reaches it.
     for member in &mut view.members {
         if let Answer::Status(status) = &mut member.answer
@@ -125,7 +140,7 @@ fn diagnose(mut view: View, members: &[Facts]) -> Vec<Finding> {
             status.read_error = Some("does not complete writes".to_owned());
         }
     }
-    let mut findings = cluster_checks::run(&view, members);
+    let mut findings = cluster_checks::run(view, members);
     findings.extend(member_checks::run(members));
     findings
 }

@@ -79,7 +79,7 @@ fn not_ok(findings: &[Finding]) -> Vec<(&'static str, Severity)> {
 }
 
 fn problems_of(members: &[Facts]) -> Vec<(&'static str, Severity)> {
-    not_ok(&diagnose(view(members), members))
+    not_ok(&diagnose(&mut view(members), members))
 }
 
 fn problems(change: impl FnOnce(&mut Facts)) -> Vec<(&'static str, Severity)> {
@@ -99,7 +99,7 @@ fn voters_that_hold_the_quorum_together_are_named() {
         for (from, to) in cuts.iter().flat_map(|&(a, b)| [(a, b), (b, a)]) {
             disconnect(members.iter_mut().find(|member| member.id == from).unwrap(), to);
         }
-        let findings = diagnose(view(&members), &members);
+        let findings = diagnose(&mut view(&members), &members);
         assert_eq!(not_ok(&findings).contains(&("links", Warning)), !cuts.is_empty());
         format!("{:?}: {}", findings[0].verdict.severity, findings[0].verdict.evidence.split_once("; ").unwrap().1)
     };
@@ -146,7 +146,7 @@ fn learner_may_be_behind_or_not_started_but_not_down() {
             view.members[3].answer = Answer::Unreachable(problem.to_owned());
             members.pop();
         }
-        not_ok(&diagnose(view, &members))
+        not_ok(&diagnose(&mut view, &members))
     };
     assert_eq!(with_learner("m4", None), [("lag", Note)]);
     assert_eq!(with_learner("", Some("not started")), [("member", Note)]);
@@ -159,7 +159,7 @@ fn entries_in_flight_are_no_lag() {
     let members = etcd(3);
     let mut before = members.clone();
     before[2].status.applied = 2000;
-    assert_eq!(not_ok(&diagnose(view(&before), &members)), []);
+    assert_eq!(not_ok(&diagnose(&mut view(&before), &members)), []);
 }
 
 #[test]
@@ -260,16 +260,5 @@ fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
     let Answer::Status(status) = &mut later.members[2].answer else { unreachable!() };
     status.read_error = Some("stopped".into());
     super::add_new_failures(&mut first, &Ok(later));
-    assert_eq!(not_ok(&diagnose(first, &members)), [("quorum", Warning), ("member", Warning)]);
-}
-
-#[test]
-fn freeze_of_a_migration_must_not_be_disarmed() {
-    let remedy = |id| {
-        let mut members = etcd(3);
-        members[0].status.errors = ["NOSPACE", "CORRUPT"].map(|kind| format!("memberID:{id} alarm:{kind} ")).into();
-        diagnose(view(&members), &members).into_iter().find(|finding| finding.check == "alarms").unwrap().verdict.remedy.unwrap()
-    };
-    assert!(remedy(77).contains("Do not disarm"));
-    assert!(remedy(2).contains("member repair"));
+    assert_eq!(not_ok(&diagnose(&mut first, &members)), [("quorum", Warning), ("member", Warning)]);
 }

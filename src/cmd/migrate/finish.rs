@@ -1,32 +1,86 @@
 //! `migrate finish`.
 
-use quorate_proto::storage::EndEtcdModeRequest;
+use std::time::Duration;
+
+use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
+use tokio::time::{Instant, sleep};
 
 use crate::cmd::support::{
     client::{Retry, own_call_error},
+    cluster::{
+        overview,
+        status::StatusCollector,
+        view::{Answer, MemberView},
+    },
     context::Context,
-    error::CliError,
+    error::{CliError, Kind, note},
+    gotext::parse_duration,
     output,
 };
 
-/// Close the way back to etcd, after the members have converted its directories
+/// The pause between two attempts.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Wait until all members run Quorate, and close the way back to etcd
 ///
-/// A converted cluster is in etcd mode: it keeps etcd's cluster version, refuses what etcd lacks, and each member can go back with
-/// `quorate migrate export --in-place`. This command ends that mode for the whole cluster. Each member then removes the files that it
-/// has kept from etcd. The command can be repeated.
+/// A cluster that came from etcd is in etcd mode: it keeps etcd's cluster version, refuses what etcd lacks, and each member can go back
+/// with `quorate migrate export --in-place`. This command ends that mode for the whole cluster, without a pause. Each member then
+/// removes the files that it has kept from etcd. The command can be repeated.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate finish [options]")]
-pub(crate) struct Args;
+pub(crate) struct Args {
+    /// How long to wait for members that still run etcd or cannot be reached
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    timeout: Duration,
+}
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let client = context.session()?.client;
-        let ended = client
-            .call(Retry::Idempotent, EndEtcdModeRequest {}, async |connection, request| {
-                connection.storage().end_etcd_mode(request).await
-            })
-            .await
-            .map_err(own_call_error)?;
-        output::line(if ended.was_on { "The cluster has left etcd mode" } else { "The cluster is not in etcd mode" })
+        let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
+        let (mut collector, began, mut reported) = (StatusCollector::new(&context)?, Instant::now(), String::new());
+        loop {
+            let members = match finish(&mut collector).await? {
+                Ok(true) => return output::line("The cluster has left etcd mode"),
+                Ok(false) => return output::line("The cluster is not in etcd mode"),
+                Err(members) => members,
+            };
+            if began.elapsed() >= self.timeout {
+                let hint = "Start Quorate on each member, or remove those that are lost. See `quorate migrate status`";
+                return Err(CliError::new(Kind::General, format!("etcd mode continues, because {members}")).hint(hint));
+            }
+            if members != reported {
+                note(format_args!("Waiting, because {members}"));
+                reported = members;
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+}
+
+/// Returns whether the mode was on, or else describes the members that are in the way.
+async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>, CliError> {
+    let view = overview::view(collector).await?;
+    // The server checks this too, but needs seconds to notice a silent member. A learner accepts no login.
+    let describe = |member: &MemberView| match &member.answer {
+        Answer::Status(status) if status.is_quorate => None,
+        Answer::Status(_) => Some(format!("{} still runs etcd", member.title())),
+        Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner") => None,
+        Answer::Unreachable(_) => Some(format!("{} cannot be reached", member.title())),
+    };
+    let others: Vec<_> = view.members.iter().filter_map(describe).collect();
+    let voter = view.voters().filter_map(MemberView::status).min_by_key(|status| status.read_error.is_some());
+    let Some(member) = voter.filter(|voter| others.is_empty() || voter.is_quorate && voter.etcd_mode.is_none()) else {
+        return Ok(Err(others.join(", ")));
+    };
+    let client = collector.client_of(&member.endpoint)?;
+    let ended = client.call(Retry::Idempotent, EndEtcdModeRequest {}, async |connection, request| {
+        connection.storage().end_etcd_mode(request).await
+    });
+    match ended.await {
+        Ok(ended) => Ok(Ok(ended.was_on)),
+        Err(error) => match error.to_string().split_once(NOT_ALL_QUORATE) {
+            Some((_, members)) => Ok(Err(members.to_owned())),
+            None => Err(own_call_error(error)),
+        },
     }
 }

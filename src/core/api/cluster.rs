@@ -103,17 +103,17 @@ impl ClusterService {
     ) -> Result<MemberPromoteResponse, Status> {
         let MemberPromoteRequest { id } = request;
         let change = || Change::of("member promote", format!("{id:x}"));
-        let service = self.clone();
+        let (service, token) = (self.clone(), credentials.token().map(str::to_owned));
         let promoting = async move {
             let limit = service.server.limits.request_timeout;
-            let promoted = service.server.clock.timeout(limit, service.promote_at_leader(id)).await;
+            let promoted = service.server.clock.timeout(limit, service.promote_at_leader(id, token)).await;
             promoted.unwrap_or(Err(ChangeError::Unavailable(Unavailable::Timeout))).map_err(Status::from)
         };
         audited::run(&self.server, credentials, change, credentials.require_root(&self.server), promoting).await?;
         Ok(MemberPromoteResponse { header: Some(self.server.header()), members: self.members() })
     }
 
-    async fn promote_at_leader(&self, id: u64) -> Result<(), ChangeError> {
+    async fn promote_at_leader(&self, id: u64, token: Option<String>) -> Result<(), ChangeError> {
         loop {
             match promote_member_here(&self.server, id).await {
                 Err(ChangeError::NotLeader) => {}
@@ -121,7 +121,7 @@ impl ClusterService {
             }
             let leader = self.server.node.status().leader;
             if leader != 0 && leader != self.server.identity.member_id {
-                match self.leader.promote_member(leader, id).await {
+                match self.leader.promote_member(leader, id, token.clone()).await {
                     Ok(PromoteVerdict::Promoted) => {
                         // The member list in the response must contain the promotion.
                         self.server.linearizable().await?;

@@ -178,6 +178,20 @@ impl storage_server::Storage for ExtensionsService {
         let was_on = self.server.state.is_etcd_mode();
         // Members of earlier builds would stop at the entry. They are never in etcd mode.
         if was_on {
+            // A member of etcd would stop at it too.
+            let describe = |member: &quorate_state::membership::Member| {
+                let is_etcd =
+                    self.server.transport.runs_etcd(member.id) && self.server.transport.active_since(member.id).is_some();
+                format!("{} ({:x}) {}", member.name, member.id, if is_etcd { "still runs etcd" } else { "cannot be reached" })
+            };
+            let others: Vec<_> = self.server.possible_etcd_members().iter().map(describe).collect();
+            if !others.is_empty() {
+                return Err(Status::failed_precondition(format!(
+                    "{}{}",
+                    quorate_proto::metadata::NOT_ALL_QUORATE,
+                    others.join(", ").trim()
+                )));
+            }
             audited::propose(&self.server, &credentials, caller, Command::EndEtcdMode).await?;
         }
         Ok(Response::new(EndEtcdModeResponse { was_on }))

@@ -6,7 +6,7 @@
 //! | [`auth`], [`cluster`], [`maintenance`] | users, members, and operations on one member |
 //! | [`coordination`] | Lock and Election |
 //! | [`health_check`], [`reflection`] | the standard services of gRPC |
-//! | [`extensions`], [`migration`] | the services that etcd lacks: `Storage` and `Migration` |
+//! | [`extensions`] | the service that etcd lacks: `Storage` |
 //! | [`json_gateway`] | the gRPC services as JSON |
 //! | [`v2`] | the HTTP keys API: keys as files and directories |
 //!
@@ -34,7 +34,6 @@ pub(crate) mod json_gateway;
 pub(crate) mod kv;
 pub(crate) mod lease;
 pub(crate) mod maintenance;
-pub(crate) mod migration;
 pub(crate) mod reflection;
 pub(crate) mod v2;
 pub(crate) mod watch;

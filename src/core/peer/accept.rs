@@ -26,7 +26,7 @@ use tonic::transport::server::Connected;
 use tracing::warn;
 
 use super::{
-    keep_alive::IdleTimeout,
+    keep_alive::{IdleTimeout, LongRequests},
     limits::{ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
     repeated_warnings::WarningLimiter,
 };
@@ -311,7 +311,9 @@ impl AsyncWrite for Connection {
 }
 
 impl Connected for Connection {
-    type ConnectInfo = ();
+    type ConnectInfo = LongRequests;
 
-    fn connect_info(&self) {}
+    fn connect_info(&self) -> LongRequests {
+        self.io.long_requests.clone()
+    }
 }

@@ -16,8 +16,8 @@ pub trait LeaderLink: Send + Sync + 'static {
     /// Asks the leader for the remaining time of a lease, and with `keys` for its keys.
     fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
     /// Asks the leader to promote a learner to a voter. If the call fails, the learner may have
-    /// been promoted nevertheless.
-    fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
+    /// been promoted nevertheless. A leader that runs etcd needs the client's `token`.
+    fn promote_member(&self, leader: u64, id: u64, token: Option<String>) -> LeaderFuture<wire::PromoteVerdict>;
 }
 
 /// The response of another member, or a gRPC status that is returned to the client unchanged.
@@ -26,6 +26,8 @@ pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>>
 /// Asks other members for the hash of their data. Implemented by `Outbox`.
 pub trait HashLink: Send + Sync {
     fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
+    /// Asks a member that runs etcd for its revision. That costs it a hash.
+    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64>;
 }
 
 /// What a hash covers.

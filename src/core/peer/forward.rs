@@ -3,14 +3,16 @@
 //! Most calls go to the leader. Only the leader knows the deadlines of leases and the progress of
 //! learners.
 
-use std::error::Error;
+use std::{error::Error, sync::Arc};
 
+use futures_util::TryFutureExt;
 use quorate_proto::peer as wire;
 use tonic::{Response, Status};
 
 use super::{
     calls::{HashLink, HashScope, LeaderFuture, LeaderLink},
     dial::{Client, causes},
+    etcd::client::HttpPeer,
     limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
     outbox::Outbox,
 };
@@ -19,6 +21,9 @@ use super::{
 /// [`FORWARD_TIMEOUT`].
 impl LeaderLink for Outbox {
     fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+        if let Some(etcd) = self.etcd(leader) {
+            return Box::pin(async move { bounded(etcd.renew(&ids).map_ok(Response::new)).await });
+        }
         let client = self.client(leader);
         Box::pin(async move {
             let Some((&id, others)) = ids.split_first() else { return Ok(Vec::new()) };
@@ -29,22 +34,40 @@ impl LeaderLink for Outbox {
     }
 
     fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
+        if let Some(etcd) = self.etcd(leader) {
+            return Box::pin(async move { bounded(etcd.time_to_live(id, keys).map_ok(Response::new)).await });
+        }
         let client = self.client(leader);
         Box::pin(async move { bounded(client?.lease_time_to_live(wire::LeaseTimeToLiveQuery { id, keys })).await })
     }
 
-    fn promote_member(&self, leader: u64, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(&self, leader: u64, id: u64, token: Option<String>) -> LeaderFuture<wire::PromoteVerdict> {
+        if let Some(etcd) = self.etcd(leader) {
+            return Box::pin(async move { bounded(etcd.promote(id, token).map_ok(Response::new)).await });
+        }
         let client = self.client(leader);
         Box::pin(async move { Ok(bounded(client?.promote_member(wire::MemberId { id })).await?.verdict()) })
     }
 }
 
 impl HashLink for Outbox {
-    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
-        let client = self.client(member);
+    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
+        let (etcd, cluster_id) = (self.etcd(member), self.dialer.ids.cluster_id);
         Box::pin(async move {
-            let mut client = client?;
+            let etcd = etcd.ok_or_else(|| Status::unavailable("no member of etcd is connected with this id"))?;
+            let hashed = tokio::time::timeout(HASH_TIMEOUT, etcd.hash_at(cluster_id, 0)).await;
+            Ok(hashed.map_err(|_| Status::unavailable("no answer in time"))??.header.revision)
+        })
+    }
+
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        let (client, etcd, cluster_id) = (self.client(member), self.etcd(member), self.dialer.ids.cluster_id);
+        Box::pin(async move {
             let call = async {
+                if let Some(etcd) = etcd {
+                    return etcd.hash(cluster_id, scope).await.map(Response::new);
+                }
+                let mut client = client?;
                 match scope {
                     HashScope::History(revision) => client.hash_kv(wire::HashQuery { revision }).await,
                     HashScope::Compaction(revision) => client.hash_compaction(wire::HashQuery { revision }).await,
@@ -58,6 +81,11 @@ impl HashLink for Outbox {
 }
 
 impl Outbox {
+    /// Returns the client of a member that runs etcd and is connected.
+    fn etcd(&self, member: u64) -> Option<Arc<HttpPeer>> {
+        self.peer(member).filter(|peer| peer.connectivity.active_since().is_some())?.etcd.load_full()
+    }
+
     fn client(&self, leader: u64) -> Result<Client, Status> {
         let client = self.peer(leader).and_then(|peer| peer.client.load_full());
         client

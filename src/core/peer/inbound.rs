@@ -54,6 +54,19 @@ pub trait Inbound: Send + Sync + 'static {
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
+
+    /// Returns `None` unless other members may run etcd: in etcd mode, and before a new member knows its cluster.
+    fn etcd_mode(&self) -> Option<EtcdMode> {
+        None
+    }
+}
+
+/// What members of etcd learn about this member.
+#[derive(Clone, Debug)]
+pub struct EtcdMode {
+    /// The cluster's version. With a higher one, etcd could raise that, and close the way back.
+    pub version: String,
+    pub is_downgrading: bool,
 }
 
 /// An event on the links to a member, for metrics.

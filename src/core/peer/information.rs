@@ -1,12 +1,10 @@
 //! Asks a peer URL about its cluster. A new member does this before it has its own ids.
 
-use std::{net::IpAddr, pin::pin, sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use http::{Request, StatusCode, header::HOST};
-use hyper_util::rt::TokioIo;
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 
-use super::dial::causes;
+use super::{dial::causes, etcd::client::HttpPeer};
 use crate::http_limits::{self, Windows};
 use crate::security::tls::{ClientTls, connect::Connector};
 
@@ -26,7 +24,7 @@ pub(crate) enum AskError {
 /// Asks the server at `url` for its cluster, and whether `member` was removed from it. Pass 0 to
 /// ask only for the cluster.
 ///
-/// The call takes at most `limit`, not counting the name lookup.
+/// Each of its two requests takes at most `limit`, not counting the name lookup.
 pub(crate) async fn ask_cluster(
     url: &str,
     member: u64,
@@ -36,7 +34,12 @@ pub(crate) async fn ask_cluster(
 ) -> Result<wire::ClusterAnswer, AskError> {
     let connector = Connector::new(url, tls).map_err(|error| AskError::Failed(error.to_string()))?.with_source(source);
     connector.look_up().await.map_err(|error| AskError::Failed(error.to_string()))?;
-    let answer = tokio::time::timeout(limit, ask(connector, member)).await;
+    // etcd's peer port fails on HTTP/2, so that is tried second. It reports the errors of both.
+    let client = HttpPeer::new(connector.clone());
+    let answer = match tokio::time::timeout(limit, client.etcd_versions()).await.map_err(|_| AskError::TimedOut(limit))? {
+        Ok(Some(versions)) => tokio::time::timeout(limit, client.cluster(versions)).await,
+        _ => tokio::time::timeout(limit, ask(connector, member)).await,
+    };
     answer.map_err(|_| AskError::TimedOut(limit))?.map_err(AskError::Failed)
 }
 
@@ -48,20 +51,14 @@ async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, S
     answer.map(tonic::Response::into_inner).map_err(|status| causes(&status))
 }
 
-/// Returns whether an etcd answers at `url` within `limit`. Only etcd serves `/raft/probing`.
-pub(crate) async fn runs_etcd(url: &str, limit: Duration, tls: Option<&Arc<ClientTls>>, source: Option<IpAddr>) -> bool {
-    let probe = async {
-        let connector = Connector::new(url, tls).ok()?.with_source(source).with_http_1();
-        let stream = TokioIo::new(connector.connect().await.ok()?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.ok()?;
-        let request =
-            Request::get("/raft/probing").header(HOST, connector.uri().authority()?.as_str()).body(String::new()).ok()?;
-        let mut response = pin!(sender.send_request(request));
-        // The response may arrive together with the end of the connection.
-        tokio::select! {
-            response = &mut response => response.ok(),
-            _ = connection => response.await.ok(),
-        }
-    };
-    tokio::time::timeout(limit, probe).await.ok().flatten().is_some_and(|response| response.status() == StatusCode::OK)
+/// Returns the version of the etcd that answers at `url` within `limit`, if Quorate cannot be a member beside it.
+pub(crate) async fn unsupported_etcd(
+    url: &str,
+    limit: Duration,
+    tls: Option<&Arc<ClientTls>>,
+    source: Option<IpAddr>,
+) -> Option<String> {
+    let client = HttpPeer::new(Connector::new(url, tls).ok()?.with_source(source));
+    let versions = tokio::time::timeout(limit, client.etcd_versions()).await.ok()?.ok()??;
+    (!crate::limits::is_supported_etcd(&versions.server)).then_some(versions.server)
 }

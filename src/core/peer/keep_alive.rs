@@ -7,6 +7,7 @@
 use std::{
     io,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll},
     time::{Duration, Instant},
 };
@@ -51,15 +52,28 @@ impl IdleTimer {
     }
 }
 
+/// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.
+#[derive(Clone, Default)]
+#[expect(clippy::redundant_allocation, reason = "the inner one counts requests, and not clones")]
+pub(crate) struct LongRequests(Arc<Arc<()>>);
+
+impl LongRequests {
+    /// Keeps the connection open until the result is dropped.
+    pub(crate) fn begin(&self) -> Arc<()> {
+        Arc::clone(&*self.0)
+    }
+}
+
 /// A connection on which reading fails when no data arrives for too long.
 pub(crate) struct IdleTimeout<S> {
     io: S,
     idle_timer: IdleTimer,
+    pub long_requests: LongRequests,
 }
 
 impl<S> IdleTimeout<S> {
     pub(crate) fn new(io: S, limit: Duration) -> Self {
-        Self { io, idle_timer: IdleTimer::new(limit) }
+        Self { io, idle_timer: IdleTimer::new(limit), long_requests: LongRequests::default() }
     }
 }
 
@@ -68,9 +82,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
         let this = self.get_mut();
         let before = buffer.filled().len();
         let read = Pin::new(&mut this.io).poll_read(context, buffer);
-        if buffer.filled().len() > before {
+        if buffer.filled().len() > before || Arc::strong_count(&*this.long_requests.0) > 1 {
             this.idle_timer.reset();
-        } else if read.is_pending() && this.idle_timer.poll_expired(context).is_ready() {
+        }
+        if read.is_pending() && this.idle_timer.poll_expired(context).is_ready() {
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped sending data")));
         }
         read

@@ -26,6 +26,10 @@ use tracing::{debug, info, warn};
 use super::{
     connectivity::{Connectivity, Side},
     dial::{Client, DialError, Dialer, Dialled, Removal, causes, dial},
+    etcd::{
+        client::HttpPeer,
+        link::{EtcdLink, Streams, identify},
+    },
     inbound::{Inbound, LinkEvent},
     introduction::OTHER_CLUSTER,
     limits::{
@@ -41,7 +45,10 @@ use crate::clock;
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
 /// etcd's log line for a connected peer. Scripts wait for it.
-const CONNECTED: &str = "established TCP streaming connection with remote peer";
+pub(super) const CONNECTED: &str = "established TCP streaming connection with remote peer";
+
+const NO_ETCD_MODE: &str = "it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new cluster of etcd, \
+                            remove this member's directory, and start it after the others";
 
 /// Another member and the state of the links to it.
 pub(crate) struct Peer {
@@ -52,11 +59,14 @@ pub(crate) struct Peer {
     pub client: ArcSwapOption<Client>,
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
+    /// Set if the peer ran etcd when it last answered.
+    pub(super) etcd: ArcSwapOption<HttpPeer>,
+    pub(super) streams: Streams,
     /// Set while a snapshot is being sent to this peer, until its source is closed.
     pub is_sending_snapshot: Arc<AtomicBool>,
     urls: Mutex<Vec<String>>,
     /// The URLs at which this member can be reached.
-    own_urls: Arc<[String]>,
+    pub own_urls: Arc<[String]>,
     pub dialer: Dialer,
     replicate: Arc<Queue>,
     control: Arc<Queue>,
@@ -64,7 +74,7 @@ pub(crate) struct Peer {
     retry: Notify,
     /// Whether a message was dropped since the last [`Peer::flush`].
     dropped: AtomicBool,
-    warnings: WarningLimiter<&'static str>,
+    pub warnings: WarningLimiter<&'static str>,
 }
 
 impl Peer {
@@ -74,6 +84,8 @@ impl Peer {
             connectivity: Connectivity::default(),
             client: ArcSwapOption::empty(),
             version: ArcSwapOption::empty(),
+            etcd: ArcSwapOption::empty(),
+            streams: Streams::default(),
             is_sending_snapshot: Arc::default(),
             urls: Mutex::new(urls),
             own_urls,
@@ -135,6 +147,7 @@ impl Peer {
     pub(crate) fn close(&self) {
         self.control.close();
         self.replicate.close();
+        self.streams.close();
     }
 
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
@@ -162,14 +175,27 @@ impl Peer {
 pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inbound>) {
     let mut pause = RETRY_PAUSE_MIN;
     loop {
-        match open(&peer, stream).await {
-            Ok((client, responses)) => {
+        match open(&peer, stream, &*inbound).await {
+            Ok(Opened::Etcd(client)) => {
+                let link = EtcdLink { peer: &peer, client: &client, inbound: &*inbound };
+                let reason = tokio::select! {
+                    reason = link.run(stream, peer.queue(stream).attach()) => reason,
+                    never = measure_round_trips(peer.id, &*inbound, || client.etcd_versions()), if stream == Route::Control => match never {},
+                };
+                on_lost(&peer, stream, &reason, &*inbound);
+                pause = RETRY_PAUSE_UNREACHABLE;
+            }
+            Ok(Opened::Quorate(client, responses)) => {
                 let since = clock::now();
+                let ask = || {
+                    let mut client = client.clone();
+                    async move { client.cluster_information(wire::ClusterQuery::default()).await }
+                };
                 inbound.directories_compared(peer.id, Ok(()));
-                on_connected(&peer, stream, client.clone());
+                on_connected(&peer, stream, Client::clone(&client));
                 let (reason, removal) = tokio::select! {
-                    ended = receive_responses(responses, &peer, stream, &*inbound) => ended,
-                    never = measure_round_trips(client, peer.id, &*inbound), if stream == Route::Control => match never {},
+                    ended = receive_responses(*responses, &peer, stream, &*inbound) => ended,
+                    never = measure_round_trips(peer.id, &*inbound, ask), if stream == Route::Control => match never {},
                 };
                 if let Some(Removal { by_voter }) = removal {
                     inbound.removal_reported(peer.id, by_voter);
@@ -197,10 +223,34 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
     }
 }
 
-async fn open(peer: &Peer, stream: Route) -> Result<(Client, Streaming<wire::Batch>), DialError> {
+/// A new link, by the program that the peer runs.
+enum Opened {
+    Quorate(Box<Client>, Box<Streaming<wire::Batch>>),
+    Etcd(Box<HttpPeer>),
+}
+
+async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opened, DialError> {
+    if inbound.etcd_mode().is_some()
+        && let Some(client) = identify(peer).await?
+    {
+        return Ok(Opened::Etcd(Box::new(client)));
+    }
+    peer.etcd.store(None);
     let is_bulk = stream == Route::Replicate;
     let keep_alive_timeout = if is_bulk { KEEP_ALIVE_TIMEOUT_BULK } else { KEEP_ALIVE_TIMEOUT };
-    let Dialled { mut client, url, version } = dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await?;
+    let Dialled { mut client, url, version } = match dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await {
+        // etcd's peer port fails on HTTP/2.
+        Err(DialError::Connect { url, reason }) if reason.contains("http2") || reason.contains("h2 ") => {
+            let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
+            peer.etcd.store(None);
+            return Err(if is_etcd {
+                DialError::Refused { url, reason: NO_ETCD_MODE.into() }
+            } else {
+                DialError::Connect { url, reason }
+            });
+        }
+        dialled => dialled?,
+    };
     peer.version.store(Some(Arc::new(version)));
     if !is_bulk {
         let dialer = wire::Dialer { peer_urls: peer.own_urls.to_vec() };
@@ -213,7 +263,7 @@ async fn open(peer: &Peer, stream: Route) -> Result<(Client, Streaming<wire::Bat
     let outgoing = peer.queue(stream).attach();
     let opening = async { if is_bulk { client.replicate(outgoing).await } else { client.control(outgoing).await } };
     match tokio::time::timeout(peer.dialer.attempt_timeout, opening).await {
-        Ok(Ok(response)) => Ok((client, response.into_inner())),
+        Ok(Ok(response)) => Ok(Opened::Quorate(Box::new(client), Box::new(response.into_inner()))),
         Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
         Err(_) => Err(DialError::TimedOut { url }),
     }
@@ -248,12 +298,16 @@ async fn receive_responses(
 
 /// Measures the round-trip time to a peer, with a call that needs neither its disk nor consensus.
 /// As in etcd's prober, the smoothed time begins at 0, and each measurement makes up an eighth of it.
-async fn measure_round_trips(mut client: Client, peer: u64, inbound: &dyn Inbound) -> Infallible {
+async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
+    peer: u64,
+    inbound: &dyn Inbound,
+    ask: impl Fn() -> F,
+) -> Infallible {
     let mut smoothed = Duration::ZERO;
     loop {
         let sent = clock::now();
         // If the connection is broken, its stream ends too, which is reported.
-        if client.cluster_information(wire::ClusterQuery::default()).await.is_ok() {
+        if ask().await.is_ok() {
             let last = sent.elapsed();
             smoothed = (smoothed * 7 + last) / 8;
             inbound.link_event(peer, LinkEvent::RoundTrip { last, smoothed });

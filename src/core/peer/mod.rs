@@ -26,6 +26,7 @@
 //! - Before the first message, both sides compare the ids of their data directories:
 //!   [`Directories`].
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
+//! - [`etcd`] speaks etcd's protocol with the members that run etcd.
 //! - `pages` serves etcd's `/version` and `/members`, also over HTTP/1.1.
 //! - Peer URLs with `https` or `unixs` use TLS. `security/tls` decides which certificates are
 //!   accepted.
@@ -37,6 +38,7 @@ mod calls;
 mod connectivity;
 mod dial;
 mod directories;
+pub(crate) mod etcd;
 mod forward;
 mod inbound;
 mod information;
@@ -60,9 +62,10 @@ pub(crate) use accept::PeerListener;
 pub(crate) use calls::{HashLink, HashScope, RepairStep};
 pub use calls::{LeaderFuture, LeaderLink};
 pub(crate) use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};
-pub use inbound::Inbound;
+pub use etcd::codec::{StreamDecoder, StreamKind};
+pub use inbound::{EtcdMode, Inbound};
 pub(crate) use inbound::{LinkEvent, SnapshotTransferEvent};
-pub(crate) use information::{AskError, ask_cluster, runs_etcd};
+pub(crate) use information::{AskError, ask_cluster, unsupported_etcd};
 pub(crate) use introduction::{Ids, is_call_for};
 pub(crate) use limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE};
 pub(crate) use outbox::Outbox;

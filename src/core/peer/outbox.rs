@@ -12,6 +12,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::peer as wire;
@@ -21,6 +22,7 @@ use tracing::{debug, info, warn};
 use super::{
     dial::Dialer,
     directories::Directories,
+    etcd,
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
     limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
@@ -36,7 +38,7 @@ use crate::security::tls::ClientTls;
 
 /// The links to all other members. Dropping it closes them.
 pub(crate) struct Outbox {
-    dialer: Dialer,
+    pub(super) dialer: Dialer,
     inbound: Arc<dyn Inbound>,
     pub(super) source: Arc<dyn SnapshotSource>,
     runtime: Handle,
@@ -202,7 +204,10 @@ impl Outbox {
             debug!(peer = %format_args!("{:x}", peer.id), "a snapshot transfer is already in progress");
             return report.end(false);
         }
-        let task = send::send(peer, Arc::clone(&self.source), message, report);
+        let task = match peer.etcd.load_full() {
+            Some(client) => etcd::snapshot::send(peer, client, Arc::clone(&self.source), message, report).boxed(),
+            None => send::send(peer, Arc::clone(&self.source), message, report).boxed(),
+        };
         *links.snapshot.lock() = Some(self.runtime.spawn(task).abort_handle());
     }
 
@@ -249,6 +254,10 @@ impl Transport for Outbox {
 
     fn active_since(&self, member: u64) -> Option<Instant> {
         self.peers.load().get(&member)?.peer.connectivity.active_since()
+    }
+
+    fn runs_etcd(&self, member: u64) -> bool {
+        self.peers.load().get(&member).is_some_and(|links| links.peer.etcd.load().is_some())
     }
 
     fn version_of(&self, member: u64) -> Option<String> {

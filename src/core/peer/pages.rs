@@ -2,67 +2,83 @@
 //!
 //! Source: etcd 3.7, `server/etcdserver/api/etcdhttp/peer.go`.
 
-use std::{
-    future::{Ready, ready},
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::task::{Context, Poll};
 
-use futures_util::future::Either;
+use futures_util::future::{BoxFuture, Either};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
 use quorate_proto::peer as wire;
 use serde::Serialize;
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::inbound::Inbound;
+use super::etcd::{client::CLUSTER_ID, serve::EtcdService};
 use crate::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
-/// Serves the pages, and passes all other HTTP/2 requests to the gRPC service.
+/// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members of etcd.
 #[derive(Clone)]
 pub(super) struct WithPages<S> {
     pub grpc: S,
-    pub inbound: Arc<dyn Inbound>,
+    pub etcd: EtcdService,
 }
 
 /// Returns the body of `/version`. `cluster` is the cluster's version, once it is decided.
 pub(crate) fn version_page(cluster: Option<&str>) -> String {
+    page_of_version(SERVER_VERSION, cluster)
+}
+
+fn page_of_version(server: &str, cluster: Option<&str>) -> String {
     let storage = if cluster.is_some() { CLUSTER_VERSION } else { "unknown" };
-    format!(r#"{{"etcdserver":"{SERVER_VERSION}","etcdcluster":"{}","storage":"{storage}"}}"#, cluster.unwrap_or("not_decided"))
+    format!(r#"{{"etcdserver":"{server}","etcdcluster":"{}","storage":"{storage}"}}"#, cluster.unwrap_or("not_decided"))
 }
 
 impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>> for WithPages<S> {
     type Response = Response<Body>;
     type Error = S::Error;
-    type Future = Either<S::Future, Ready<Result<Response<Body>, S::Error>>>;
+    type Future = Either<S::Future, BoxFuture<'static, Result<Response<Body>, S::Error>>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         self.grpc.poll_ready(context)
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let (path, response) = (request.uri().path(), Response::builder());
-        let (response, body) = match (path, request.method()) {
-            ("/version" | "/members", &Method::GET) => {
-                let cluster = self.inbound.cluster(0);
-                let version = Some(cluster.cluster_version.as_str()).filter(|version| !version.is_empty());
-                let body = if path == "/version" { version_page(version) } else { members_page(&cluster.members) };
-                let response = response.header("x-etcd-cluster-id", format!("{:x}", cluster.cluster_id));
-                (response.header(header::CONTENT_TYPE, "application/json"), body)
-            }
-            ("/version" | "/members", _) => {
-                (response.status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "GET"), "Method Not Allowed\n".to_owned())
-            }
-            _ if request.version() == Version::HTTP_2 => return Either::Left(self.grpc.call(request)),
-            _ => (response.status(StatusCode::NOT_FOUND), "404 page not found\n".to_owned()),
-        };
-        // The pages are those of etcd, so only this header shows which program answers.
-        let response = response.header(header::SERVER, HeaderValue::from_static("quorate"));
-        Either::Right(ready(Ok(response.body(Body::new(body)).expect("the headers are valid"))))
+        if request.version() == Version::HTTP_2 && !matches!(request.uri().path(), "/version" | "/members") {
+            return Either::Left(self.grpc.call(request));
+        }
+        let etcd = self.etcd.clone();
+        Either::Right(Box::pin(async move {
+            let mut response = answer(etcd, request).await;
+            // The pages are those of etcd, so only this header shows which program answers.
+            response.headers_mut().insert(header::SERVER, HeaderValue::from_static("quorate"));
+            Ok(response)
+        }))
     }
 }
 
-fn members_page(members: &[wire::ClusterMember]) -> String {
+async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
+    let (path, response) = (request.uri().path(), Response::builder());
+    let (response, body) = match (path, request.method(), etcd.inbound.etcd_mode()) {
+        ("/version" | "/members", &Method::GET, mode) => {
+            let cluster = etcd.inbound.cluster(0);
+            let version = Some(cluster.cluster_version.as_str()).filter(|version| !version.is_empty());
+            let server = mode.as_ref().map_or(SERVER_VERSION, |mode| &mode.version);
+            let body = if path == "/version" { page_of_version(server, version) } else { members_page(&cluster.members) };
+            let response = response.header(CLUSTER_ID, format!("{:x}", cluster.cluster_id));
+            (response.header(header::CONTENT_TYPE, "application/json"), body)
+        }
+        ("/version" | "/members", ..) => {
+            (response.status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "GET"), "Method Not Allowed\n".to_owned())
+        }
+        (.., Some(mode)) => return etcd.answer(request, mode).await,
+        // After 404, a member of etcd would take its clients' leases for expired.
+        ("/leases" | "/leases/internal", ..) => {
+            (response.status(StatusCode::SERVICE_UNAVAILABLE), "not in etcd mode\n".to_owned())
+        }
+        _ => (response.status(StatusCode::NOT_FOUND), "404 page not found\n".to_owned()),
+    };
+    response.body(Body::new(body)).expect("the headers are valid")
+}
+
+pub(super) fn members_page(members: &[wire::ClusterMember]) -> String {
     #[derive(Serialize)]
     struct Listed<'a> {
         id: u64,

@@ -32,6 +32,7 @@ use super::{
     calls::{HashScope, RepairStep},
     dial::Removal,
     directories::CompareError,
+    etcd::serve::EtcdService,
     inbound::{Inbound, LinkEvent},
     introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
     keep_alive::PING_TIMEOUT,
@@ -72,10 +73,10 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (stop, stopping) = watch::channel(false);
     let slot = Arc::new(ReceiveSlot::new(SNAPSHOT_RESUME_TIMEOUT));
-    let pages_of = Arc::clone(&inbound);
+    let etcd = EtcdService { ids, inbound: Arc::clone(&inbound), outbox: outbox.clone(), stopping: stopping.clone() };
     let service =
         PeerService { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
-    let service = WithPages { grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX), inbound: pages_of };
+    let service = WithPages { grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX), etcd };
     let serving = http_limits::peer_server()
         .accept_http1(true)
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL_SERVER))

@@ -16,6 +16,11 @@ pub trait Transport: Send + Sync + 'static {
     fn active_since(&self, member: u64) -> Option<Instant>;
     /// Returns the server version that a member last reported. `None` if it has not been asked yet.
     fn version_of(&self, member: u64) -> Option<String>;
+
+    /// Returns whether a member ran etcd when it last answered.
+    fn runs_etcd(&self, _member: u64) -> bool {
+        false
+    }
 }
 
 pub(crate) type SharedTransport = Arc<dyn Transport>;

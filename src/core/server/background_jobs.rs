@@ -30,15 +30,11 @@ use crate::limits;
 use quorate_state::{
     apply::Command,
     auth::{AuthCommand, TokenRenewal},
-    membership::next_cluster_version,
+    membership::{compare_versions, next_cluster_version},
 };
 
 /// How often requests and tokens are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// In etcd mode, the cluster keeps its version. One that etcd has not decided yet gets this one, so that
-/// every maintained etcd can take over again.
-const OLDEST_ETCD_VERSION: &str = "3.5.0";
-
 /// Runs all background jobs. It never returns.
 pub async fn run_background_jobs(server: ServerHandle) {
     // Separate tasks, so that a job that waits for its own proposal does not block the others.
@@ -102,6 +98,11 @@ async fn decide_cluster_version(server: &ServerHandle) {
     if !server.is_leader() || server.progress.term() != status.term {
         return;
     }
+    if let Some(command) = next_step_of_downgrade(server)
+        && let Err(error) = server.propose(command).await
+    {
+        tracing::warn!(%error, "the downgrade has not advanced yet");
+    }
     let next = {
         let members = server.state.members.read();
         if members.downgrade().is_some() {
@@ -116,7 +117,8 @@ async fn decide_cluster_version(server: &ServerHandle) {
         };
         let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
         if members.is_etcd_mode() {
-            members.is_before("3.1").then(|| OLDEST_ETCD_VERSION.to_owned())
+            // The cluster keeps its version. Without one, it gets a version at which every etcd can take over.
+            members.is_before("3.1").then(|| limits::OLDEST_ETCD_VERSION.to_owned())
         } else {
             next_cluster_version(members.cluster_version(), versions.iter().map(Option::as_deref))
         }
@@ -127,6 +129,20 @@ async fn decide_cluster_version(server: &ServerHandle) {
             tracing::warn!(%error, "cluster version not set yet");
         }
     }
+}
+
+/// Members of etcd wait until the leader sets the version of a downgrade, and ends it when all have that version.
+/// Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
+fn next_step_of_downgrade(server: &ServerHandle) -> Option<Command> {
+    let ver = server.state.members.read().downgrade()?.to_owned();
+    let is_target = |version: &str| compare_versions(version, &ver).is_some_and(std::cmp::Ordering::is_eq);
+    let others = server.possible_etcd_members();
+    others.iter().find(|member| server.transport.runs_etcd(member.id))?;
+    if !server.state.members.read().decided_version().is_some_and(is_target) {
+        return Some(Command::ClusterVersion(ClusterVersionSetRequest { ver }));
+    }
+    let is_done = others.iter().all(|member| server.transport.version_of(member.id).is_some_and(|version| is_target(&version)));
+    is_done.then(|| Command::Downgrade(Default::default()))
 }
 
 /// Renews the tokens that were used at this member. They are valid on all members then.

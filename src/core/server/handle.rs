@@ -172,14 +172,9 @@ impl ServerHandle {
                 Err(refusal) => return Ok(Err(refusal)),
             }
         }
-        // A live migration is exempt from the size limit: a copied record is a few bytes larger
-        // than the put that wrote it.
-        let is_copy = matches!(command, Command::Migration(_));
         let queue = |id| {
             let data = Proposal { id, author, command }.encode();
-            if !is_copy {
-                self.check_size(&data)?;
-            }
+            self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
         let mut outcome = self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded(clock::now()));
@@ -303,6 +298,13 @@ impl ServerHandle {
     /// Whether this member leads, as far as it knows.
     pub fn is_leader(&self) -> bool {
         self.node.status().leader == self.identity.member_id
+    }
+
+    /// Returns the other members that may run etcd: in etcd mode, all that are not connected as Quorate.
+    pub(crate) fn possible_etcd_members(&self) -> Vec<Member> {
+        let may_run_etcd = |id| self.transport.runs_etcd(id) || self.transport.active_since(id).is_none();
+        let members = if self.state.is_etcd_mode() { self.members() } else { Vec::new() };
+        members.into_iter().filter(|member| member.id != self.identity.member_id && may_run_etcd(member.id)).collect()
     }
 
     /// Returns all members, ordered by id.

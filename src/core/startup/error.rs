@@ -44,10 +44,10 @@ pub enum ServeError {
     #[error(transparent)]
     Conversion(#[from] BackupError),
     #[error(
-        "the member at {url} runs etcd, and quorate cannot be a member beside it; stop all members, and then start quorate on each \
-         of them. Nothing was changed, so etcd can be started here again"
+        "the member at {url} runs etcd {version}, but quorate can be a member only beside etcd 3.5 to 3.7; upgrade the cluster, or stop \
+         all members and then start quorate on each of them. Nothing was changed, so etcd can be started here again"
     )]
-    PeerRunsEtcd { url: String },
+    UnsupportedEtcd { url: String, version: String },
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),

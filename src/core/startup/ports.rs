@@ -8,7 +8,6 @@ use quorate_proto::{
     etcdserverpb::{
         auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
     },
-    migration::migration_server::MigrationServer,
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
@@ -34,7 +33,6 @@ use crate::{
         json_gateway::JsonGateway,
         lease::LeaseService,
         maintenance::MaintenanceService,
-        migration::MigrationService,
         reflection::ReflectionService,
         v2::KeysApi,
         watch::WatchService,
@@ -236,7 +234,6 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
         auth: AuthServer::new(AuthService::new(server.clone())).max_decoding_message_size(bytes_max),
         maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone())).max_decoding_message_size(bytes_max),
         storage: StorageServer::new(ExtensionsService::new(server.clone())).max_decoding_message_size(bytes_max),
-        migration: MigrationServer::new(MigrationService::new(server)).max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
         reflection: ReflectionService::new(),
         leader_loss,

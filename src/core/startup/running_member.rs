@@ -79,6 +79,10 @@ impl Faults {
 struct LateOutbox(OnceLock<Arc<Outbox>>);
 
 impl Transport for LateOutbox {
+    fn runs_etcd(&self, member: u64) -> bool {
+        self.0.get().is_some_and(|outbox| outbox.runs_etcd(member))
+    }
+
     fn send(&self, messages: Vec<wire::Message>) {
         if let Some(outbox) = self.0.get() {
             outbox.send(messages);

@@ -57,7 +57,7 @@ pub(crate) async fn start(
             return Err(difference.to_string());
         }
         tracing::info!("initial corruption checking passed; no corruption");
-    } else if is_restart && config.hash_check_interval.is_some() && !saved.peers.is_empty() {
+    } else if (is_restart || server.state.is_etcd_mode()) && config.hash_check_interval.is_some() && !saved.peers.is_empty() {
         tracing::info!("starting initial corruption check");
         comparison.at_start().await.map_or(Ok(()), Err)?;
     }

@@ -28,11 +28,6 @@ pub enum Refusal {
     /// The CORRUPT alarm is raised.
     #[error("corrupt cluster")]
     Corrupt,
-    /// Data is being copied from another cluster, so clients cannot change anything.
-    #[error("a live migration is in progress")]
-    Receiving,
-    #[error(transparent)]
-    Migration(#[from] MigrationRefusal),
     #[error(transparent)]
     Quota(#[from] PrefixQuotaRefusal),
     /// The key has the name of a record of the tree, and the cluster still stores those as keys.
@@ -83,31 +78,6 @@ pub enum PrefixQuotaRefusal {
     NotFound,
     #[error("too many quotas, or an empty or long prefix")]
     Invalid,
-}
-
-/// Why a step of a live migration was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MigrationRefusal {
-    /// The cluster has, or had, keys, leases, users or roles.
-    #[error("the cluster is not empty")]
-    NotEmpty,
-    #[error("the cluster has received data from another cluster")]
-    OtherSource,
-    #[error("the cluster cannot receive its own data")]
-    SameCluster,
-    #[error("the migration is complete")]
-    Finished,
-    /// The step belongs to an earlier session, or there is no migration.
-    #[error("another command has taken over")]
-    TakenOver,
-    /// The records do not follow on the last one, or not all have been received.
-    #[error("the records do not continue those received before")]
-    WrongPosition,
-    /// The other cluster has compacted the history in between.
-    #[error("the history would have gaps")]
-    Gaps,
-    #[error("malformed step")]
-    Malformed,
 }
 
 /// Why a request was refused because of users, roles or permissions.

@@ -11,7 +11,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use super::wait::wait_for;
+use super::{blocking, wait::wait_for};
 
 /// The log line of a member that has published itself and serves requests.
 const READY: &str = "ready to serve client requests";
@@ -47,6 +47,11 @@ impl ServerCommand {
     /// after them.
     pub fn behind(&self, words: Vec<String>) -> Self {
         Self(words.into_iter().chain(self.0.iter().cloned()).collect())
+    }
+
+    /// Appends flags that only this program gets.
+    pub fn and(&self, flags: &[&str]) -> Self {
+        Self(self.0.iter().cloned().chain(flags.iter().map(|&flag| flag.to_owned())).collect())
     }
 
     /// Builds the process command with `flags` added.
@@ -127,6 +132,21 @@ impl Member {
     /// Replaces the server program for the next start.
     pub fn set_command(&mut self, command: ServerCommand) {
         self.command = command;
+    }
+
+    /// Whether the program is the one that this package builds.
+    pub fn runs_quorate(&self) -> bool {
+        self.command.0.iter().any(|word| word == env!("CARGO_BIN_EXE_quorate"))
+    }
+
+    /// Makes a stopped member run `etcd` instead of `quorate` at its next start, or the reverse.
+    pub fn swap(&mut self, etcd: &ServerCommand, quorate: &ServerCommand) {
+        if self.runs_quorate() {
+            let data = self.data_dir.display().to_string();
+            let wal = self.flags.iter().filter(|flag| flag.starts_with("--wal-dir")).map(String::as_str);
+            blocking::quorate(&["migrate", "export", "--in-place", &data].into_iter().chain(wal).collect::<Vec<_>>());
+        }
+        self.command = if self.runs_quorate() { etcd } else { quorate }.clone();
     }
 
     /// Wraps the server's command for the next start; see [`ServerCommand::behind`].

@@ -1,10 +1,6 @@
-//! Data for migrations, its comparison, and `migrate live`.
+//! Data for migrations, and its comparison.
 
-use std::{
-    io::{BufRead, BufReader},
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::path::Path;
 
 use quorate_proto::{
     authpb::Permission,
@@ -18,9 +14,8 @@ use quorate_proto::{
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    Clients, Cluster,
+    Clients,
     auth::{self, with_token},
-    blocking::quorate,
 };
 
 pub const STEPS: usize = 3000;
@@ -120,52 +115,4 @@ pub async fn write_randomly(clients: &mut Clients, seed: u64, steps: usize) {
 
 pub fn text(path: &Path) -> &str {
     path.to_str().unwrap()
-}
-
-/// The arguments of `migrate live` between two clusters.
-pub fn live(source: &Cluster, target: &Cluster, more: &[&str]) -> Vec<String> {
-    let lists = [format!("--from={}", source.endpoints().join(",")), format!("--endpoints={}", target.endpoints().join(","))];
-    let log_in = format!("--from-user=root:{}", auth::PASSWORD);
-    let words = ["migrate", "live"].map(str::to_owned).into_iter().chain(lists).chain([log_in]);
-    words.chain(more.iter().map(|&word| word.to_owned())).collect()
-}
-
-pub fn run(source: &Cluster, target: &Cluster, more: &[&str]) -> String {
-    let args = live(source, target, more);
-    quorate(&args.iter().map(String::as_str).collect::<Vec<_>>())
-}
-
-/// Runs a command that must fail, and returns its error.
-pub fn fail(source: &Cluster, target: &Cluster, more: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_quorate")).args(live(source, target, more)).output().unwrap();
-    assert!(!output.status.success());
-    String::from_utf8(output.stderr).unwrap()
-}
-
-/// A running `migrate live`. Dropping it kills it.
-pub struct Copying(Child);
-
-impl Copying {
-    /// Starts the command, and waits until the target is up to date.
-    pub fn start(source: &Cluster, target: &Cluster) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        let mut child = command.args(live(source, target, &[])).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let copying = Self(child);
-        let is_up_to_date = lines.map(Result::unwrap).any(|line| line.starts_with("Up to date"));
-        assert!(is_up_to_date, "the command ended early");
-        copying
-    }
-}
-
-impl Drop for Copying {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
-/// Alarms are not copied, and the source has one that freezes it.
-pub async fn data(cluster: &Cluster) -> Facts {
-    Facts { alarms: Vec::new(), ..facts(&cluster.members[0].endpoint()).await }
 }

@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use prost::Message;
 use quorate_core::offline::{
-    backup::{self, BackupContents, Salvaged},
+    backup::{self, Salvaged},
     recovery::DataPaths,
 };
 use quorate_proto::{
@@ -29,7 +29,9 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::{Backend, Compressor, Durable, Table},
+    bbolt::Database,
     data_dir::{DataDir, notes},
+    revision::Revision,
     wal::EngineLog,
 };
 use rand::{Rng, SeedableRng, rngs::StdRng};
@@ -145,19 +147,22 @@ impl Written {
         let reports = |start: &str| losses.iter().any(|loss| loss.starts_with(start));
         let case = format!("{case}: {:?}", &losses[..losses.len().min(20)]);
         assert_eq!(backup::status(&file).expect(&case).revision, revision, "{case}");
-        let (contents, mut found) = (BackupContents::open(&file).unwrap(), BTreeMap::new());
-        let each = contents.records(|position, at, record| {
+        let (database, mut found) = (Database::open(fs::File::open(&file).unwrap()).unwrap(), BTreeMap::new());
+        let rows = |bucket: &str| {
+            let mut rows = database.bucket(bucket.as_bytes()).unwrap().unwrap();
+            std::iter::from_fn(move || rows.next().unwrap().map(|(key, value)| (key.to_vec(), value.to_vec())))
+        };
+        for (at, record) in rows("key") {
+            let (Revision { main, .. }, is_deletion) = Revision::from_record_key(&at).unwrap();
             if record.is_empty() {
-                assert!(position.main == revision && !losses.is_empty(), "{case}: only a lost last record is replaced");
-                return true;
+                assert!(main == revision && !losses.is_empty(), "{case}: only a lost last record is replaced");
+                continue;
             }
-            let kv = KeyValue::decode(record).unwrap();
-            let change = (kv.key, (at.len() == 17).then_some(kv.value));
-            assert!(self.history[&position.main] == change, "{case}: revision {} is false", position.main);
+            let kv = KeyValue::decode(&record[..]).unwrap();
+            let change = (kv.key, (!is_deletion).then_some(kv.value));
+            assert!(self.history[&main] == change, "{case}: revision {main} is false");
             found.extend([change]);
-            true
-        });
-        each.unwrap();
+        }
         let expected: BTreeMap<_, _> = self.history.range(..=revision).map(|(_, change)| change.clone()).collect();
         for (key, _) in expected.iter().filter(|(key, value)| found.get(*key).unwrap_or(&None) != *value) {
             let is_reported = reports(&format!("key \"{}\"", key.escape_ascii()))
@@ -165,13 +170,12 @@ impl Written {
                 || key.len() > 500 && reports("keys: the change of a very long key");
             assert!(is_reported, "{case}: {key:?} differs");
         }
-        let users: Vec<_> =
-            contents.users().unwrap().users.into_iter().map(|user| authpb::User::decode(user).unwrap().name).collect();
+        let users: Vec<_> = rows("authUsers").map(|(_, user)| authpb::User::decode(&user[..]).unwrap().name).collect();
         assert!(users == ["kept"] || users.is_empty() && reports("table user"), "{case}: {users:?}");
-        assert!(contents.leases().unwrap().contains_key(&LEASE) || reports("table lease"), "{case}");
+        assert!(rows("lease").any(|(id, _)| id == LEASE.to_be_bytes()) || reports("table lease"), "{case}");
         assert!(self.history.range(revision + 1..).next().is_none() || reports("log:"), "{case}");
         if losses.iter().all(|loss| loss.starts_with("state:")) {
-            assert_eq!(contents.hash_kv().unwrap().hash, self.hash, "{case}");
+            assert_eq!(backup::hash_kv(&file, 0).unwrap().hash, self.hash, "{case}");
         }
         losses
     }

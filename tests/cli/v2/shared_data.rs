@@ -121,8 +121,6 @@ async fn commands_that_lose_a_ttl_warn() {
     ] {
         assert_eq!(warns_of_ttl(&cluster, &line.split(' ').collect::<Vec<_>>()).await, warns, "{line}");
     }
-    let refused = run(&Cluster::single().await, &format!("migrate live --finish --from={}", cluster.members[0].endpoint())).await;
-    assert!(refused.unwrap_err().contains("the source uses the HTTP keys API"));
 }
 
 /// Regression test: a user who could write below `!v2/` made the server delete any key.

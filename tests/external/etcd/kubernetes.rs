@@ -1,14 +1,15 @@
-//! A real kube-apiserver keeps running while the etcd below it is swapped for Quorate, and back.
+//! A real kube-apiserver keeps running while the etcd below it is swapped for Quorate, one member at a time.
 
 use std::{fs, path::Path, process::Stdio};
 
 use serde_json::{Value, json};
 use tokio::process::Command;
 
+use super::mixed;
 use crate::{
     common::{
-        Cluster, ServerCommand,
-        blocking::{quorate, run},
+        Cluster,
+        blocking::run,
         command::{self, Running},
         free_ports,
         migration::text,
@@ -21,8 +22,8 @@ use crate::{
 async fn objects_and_watches_of_an_apiserver_continue() {
     ["curl", "openssl"].into_iter().for_each(programs::require);
     let program = programs::kube_apiserver().await;
-    let etcd = ServerCommand::from_line(text(&programs::etcd_release(ETCD_RELEASES[1]).await.join("etcd")));
-    let mut cluster = Cluster::start_with(&etcd, 1, &[]).await;
+    let etcd = mixed::etcd(ETCD_RELEASES[1]).await;
+    let mut cluster = Cluster::start_with(&etcd, 3, &[]).await;
     let (dir, port) = (cluster.dir().to_owned(), free_ports(1)[0]);
     run(Path::new("openssl"), &["genrsa", "-out", text(&dir.join("key")), "2048"]);
     fs::write(dir.join("tokens"), "token,admin,1,system:masters\n").unwrap();
@@ -31,7 +32,7 @@ async fn objects_and_watches_of_an_apiserver_continue() {
                  --service-account-key-file=key --service-account-signing-key-file=key";
     let mut server = Command::new(program);
     server.args(flags.split_whitespace()).arg(format!("--secure-port={port}")).current_dir(&dir);
-    server.arg(format!("--etcd-servers=http://127.0.0.1:{}", cluster.members[0].client_port));
+    server.arg(format!("--etcd-servers=http://{}", cluster.endpoints().join(",http://")));
     let _server = server.stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
 
     let curl = |query: &str| {
@@ -60,18 +61,13 @@ async fn objects_and_watches_of_an_apiserver_continue() {
     .await;
     let mut watch = Running::start(&mut curl(&format!("?watch=1&resourceVersion={version}")));
 
-    for (name, server) in [("second", &etcd), ("third", &ServerCommand::under_test()), ("via-etcd", &etcd)] {
-        let member = &mut cluster.members[0];
-        member.kill();
-        if name == "via-etcd" {
-            quorate(&["migrate", "export", "--in-place", text(&member.data_dir)]);
-        }
-        member.set_command(server.clone());
-        member.restart().await;
-        create(name).await;
+    mixed::replace_all(&mut cluster, async |step| {
+        let name = format!("step-{step}");
+        create(&name).await;
         let mut event: Value = serde_json::from_str(&watch.lines(1).await[0]).unwrap();
         assert_eq!((&event["type"], &event["object"]["metadata"]["name"]), (&json!("ADDED"), &json!(name)), "{event}");
         objects.push(json!({"metadata": event["object"]["metadata"].take()}));
         assert_eq!(ask(&mut curl("")).await["items"], json!(objects));
-    }
+    })
+    .await;
 }

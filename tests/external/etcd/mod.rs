@@ -5,6 +5,8 @@ mod commands;
 mod etcdctl;
 mod kubernetes;
 mod migration;
+mod mixed;
+mod patroni;
 mod requests;
 mod runbooks;
 mod settings;

@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// With these flags, etcd takes Raft snapshots soon, and accepts changes of members at once.
-const FLAGS: [&str; 3] = ["--bcrypt-cost=4", "--snapshot-count=100", "--strict-reconfig-check=false"];
+pub(super) const FLAGS: [&str; 3] = ["--bcrypt-cost=4", "--snapshot-count=100", "--strict-reconfig-check=false"];
 
 /// The programs of one run.
 struct Programs {
@@ -73,10 +73,7 @@ impl Programs {
     /// Stops the members, and starts etcd on their directories again.
     async fn go_back(&self, members: &mut [Member]) {
         members.iter_mut().for_each(Member::kill);
-        for member in members.iter().filter(|_| !self.is_control) {
-            let wal = member.flags().iter().filter(|flag| flag.starts_with("--wal-dir")).map(String::as_str);
-            quorate(&["migrate", "export", "--in-place", text(&member.data_dir)].into_iter().chain(wal).collect::<Vec<_>>());
-        }
+        members.iter_mut().filter(|member| member.runs_quorate()).for_each(|member| member.swap(&self.etcd, &self.server));
         start(members, &self.etcd).await;
     }
 }
@@ -85,7 +82,7 @@ fn wal_flag(member: &Member) -> String {
     format!("--wal-dir={}-wal", member.data_dir.display())
 }
 
-async fn start(members: &mut [Member], server: &ServerCommand) {
+pub(super) async fn start(members: &mut [Member], server: &ServerCommand) {
     for member in &mut *members {
         member.set_command(server.clone());
         member.start();
@@ -97,21 +94,21 @@ async fn start(members: &mut [Member], server: &ServerCommand) {
 
 /// What must stay the same: the data, the id of the cluster, its members, and its version.
 #[derive(Debug, PartialEq)]
-struct State {
-    data: Facts,
+pub(super) struct State {
+    pub data: Facts,
     cluster_id: u64,
-    members: Vec<etcdserverpb::Member>,
-    version: String,
+    pub members: Vec<etcdserverpb::Member>,
+    pub version: String,
 }
 
-async fn as_root(member: &Member) -> (Clients, String) {
+pub(super) async fn as_root(member: &Member) -> (Clients, String) {
     let mut clients = Clients::to(&member.endpoint()).await;
     let token = auth::log_in(&mut clients, "root").await;
     (clients, token)
 }
 
 /// Returns the state, which must be the same at all running members.
-async fn state(members: &[Member]) -> State {
+pub(super) async fn state(members: &[Member]) -> State {
     let mut found = Vec::new();
     for member in members.iter().filter(|member| member.is_running()) {
         let version = wait_for("the cluster has a version", async || {
@@ -130,7 +127,7 @@ async fn state(members: &[Member]) -> State {
 }
 
 /// Adds a user, a lease and keys.
-async fn change(member: &Member, number: i64) {
+pub(super) async fn change(member: &Member, number: i64) {
     let (mut clients, token) = as_root(member).await;
     let user = AuthUserAddRequest { name: format!("user{number}"), password: auth::PASSWORD.into(), ..Default::default() };
     clients.auth.user_add(with_token(&token, user)).await.unwrap();
@@ -324,7 +321,7 @@ async fn failure(member: &mut Member, server: &ServerCommand) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn neither_program_serves_beside_the_other_or_on_its_files() {
+async fn etcd_does_not_serve_on_converted_files() {
     each_run(async |programs| {
         if programs.is_control {
             return;
@@ -332,12 +329,6 @@ async fn neither_program_serves_beside_the_other_or_on_its_files() {
         let mut cluster = programs.filled_etcd(3).await;
         let members = &mut cluster.members;
         let before = state(members).await;
-        members[1].kill();
-        let database = fs::read(members[1].data_dir.join("member/snap/db")).unwrap();
-        assert!(failure(&mut members[1], &programs.server).await.contains("runs etcd"));
-        assert_eq!(fs::read_dir(members[1].data_dir.join("member")).unwrap().count(), 1, "only `snap` is there");
-        assert!(database == fs::read(members[1].data_dir.join("member/snap/db")).unwrap());
-
         members.iter_mut().for_each(Member::kill);
         start(members, &programs.server).await;
         for member in &mut members[..2] {

@@ -16,6 +16,7 @@
 
 mod clients;
 mod ending;
+mod etcd_mode;
 mod leader_isolation;
 mod links;
 mod lost_quorum;
@@ -387,6 +388,9 @@ fn set_up_machines(plan: &Plan, options: &MemberOptions, random: &mut Random) ->
     let drift = plan.drift_ppm_max;
     let initial = options.ids.iter().map(|&id| {
         let mut member = Member::new(id, options);
+        if plan.begins_in_etcd_mode {
+            etcd_mode::begin(&member);
+        }
         member.time.drift_ppm = random.within(0..(2 * drift + 1).cast_unsigned()).cast_signed() - drift;
         member
     });

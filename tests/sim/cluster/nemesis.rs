@@ -151,6 +151,7 @@ impl Cluster {
             Kind::Defragment => self.defragment(at),
             Kind::Repair => self.begin_repair(at),
             Kind::Quota => self.set_quota(at),
+            Kind::Finish => self.end_etcd_mode(at),
             Kind::Members | Kind::Users | Kind::LostDisk => {
                 unreachable!("operators and administrators do these, which have no weight among the others")
             }

@@ -39,8 +39,7 @@ use quorate_proto::etcdserverpb::{
     maintenance_client::MaintenanceClient, watch_client::WatchClient,
 };
 use quorate_proto::{
-    migration::migration_client::MigrationClient, storage::storage_client::StorageClient,
-    v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient,
+    storage::storage_client::StorageClient, v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient,
 };
 use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -129,8 +128,6 @@ services! {
     lock: LockClient,
     /// Elections. The server waits until the campaign is won.
     election: ElectionClient,
-    /// Live migration to a quorate cluster.
-    migration: MigrationClient,
 }
 
 impl Client {

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{status::StatusCollector, view::View};
+use super::{
+    status::StatusCollector,
+    view::{Answer, MemberView, View},
+};
 use crate::cmd::support::error::{CliError, Kind};
 
 /// Asks all members for their status. It works without a quorum.
@@ -11,7 +14,7 @@ use crate::cmd::support::error::{CliError, Kind};
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
 pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
     let status = collector.fetch(false).await?;
-    let view = Box::pin(collector.with_given_endpoints(status)).await?;
+    let mut view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal =
         |problem: &String| problem.ends_with("user name is empty") || problem.ends_with("etcdserver: permission denied");
     if let Some(problem) = view.members.iter().filter_map(|member| view.problem(member)).find(is_refusal) {
@@ -19,6 +22,14 @@ pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliErr
     }
     if view.members.iter().all(|member| member.id == 0) {
         return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy").hint("Give the address of a member"));
+    }
+    // Earlier builds look like etcd. But outside etcd mode, no member runs that.
+    if view.members.iter().filter_map(MemberView::status).any(|status| status.is_quorate && status.etcd_mode.is_none()) {
+        for member in &mut view.members {
+            if let Answer::Status(status) = &mut member.answer {
+                status.is_quorate = true;
+            }
+        }
     }
     Ok(view)
 }
@@ -45,5 +56,9 @@ pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
 /// Describes etcd mode, if a member is in it.
 pub(crate) fn etcd_mode(view: &View) -> Option<String> {
     let version = view.members.iter().find_map(|member| member.status()?.etcd_mode.as_ref())?;
-    Some(format!("etcd mode with cluster version {version}; the way back to etcd is open until `quorate migrate finish`"))
+    let on_etcd = view.members.iter().filter(|member| member.status().is_some_and(|status| !status.is_quorate));
+    let mut names: Vec<_> = on_etcd.map(|member| member.name.as_str()).collect();
+    names.sort_unstable();
+    let mixed = if names.is_empty() { String::new() } else { format!(", and etcd on {}", names.join(", ")) };
+    Some(format!("etcd mode with cluster version {version}{mixed}; the way back to etcd is open until `quorate migrate finish`"))
 }

@@ -10,7 +10,7 @@ use crate::cmd::support::{
 use futures_util::future::join_all;
 use quorate_proto::{
     etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},
-    metadata::{ETCD_MODE, WAS_REMOVED},
+    metadata::{ETCD_MODE, QUORATE, WAS_REMOVED},
 };
 use std::{
     collections::BTreeMap,
@@ -211,12 +211,14 @@ async fn fetch_status(
     if connected.is_none() {
         return Err(client.last_error().unwrap_or_else(|| format!("{url}: no answer in time")));
     }
-    let is_etcd_mode = AtomicBool::new(false);
+    let (is_etcd_mode, is_quorate) = (AtomicBool::new(false), AtomicBool::new(false));
     // Not repeated: each fetch sends one request.
     let status = client
         .call_until(Some(deadline), Retry::AtMostOnce, StatusRequest {}, async |connection, request| {
             let status = connection.maintenance().status(request).await?;
             is_etcd_mode.store(status.metadata().contains_key(ETCD_MODE), Ordering::Relaxed);
+            // Earlier builds have only the first mark.
+            is_quorate.store([ETCD_MODE, QUORATE].iter().any(|mark| status.metadata().contains_key(*mark)), Ordering::Relaxed);
             Ok(status)
         })
         .await
@@ -236,6 +238,7 @@ async fn fetch_status(
             quota: status.db_size_quota,
             revision: header.revision,
             errors: status.errors,
+            is_quorate: is_quorate.into_inner(),
             etcd_mode: is_etcd_mode.into_inner().then_some(status.storage_version),
             // A learner does not serve linearizable reads.
             read_error: if is_learner { None } else { check_read(&client, deadline).await },

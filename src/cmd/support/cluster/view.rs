@@ -57,10 +57,19 @@ pub(crate) struct MemberStatus {
     pub revision: i64,
     /// Active alarms and other errors, in the server's words.
     pub errors: Vec<String>,
+    /// Whether the member runs Quorate. Its `version` is that of the etcd that it matches.
+    pub is_quorate: bool,
     /// In etcd mode, the cluster version that it keeps.
     pub etcd_mode: Option<String>,
     /// Why it cannot serve linearizable reads.
     pub read_error: Option<String>,
+}
+
+impl MemberStatus {
+    /// `quorate`, or `etcd` with its version.
+    pub(crate) fn program(&self) -> String {
+        if self.is_quorate { "quorate".to_owned() } else { format!("etcd {}", self.version) }
+    }
 }
 
 /// The number of voters, and how many of them are healthy.
@@ -124,6 +133,16 @@ impl View {
 
     pub(crate) fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|member| !member.is_learner)
+    }
+
+    /// `leader`, `follower`, `learner` or `down`.
+    pub(crate) fn role(&self, member: &MemberView) -> &'static str {
+        match member.status() {
+            None => "down",
+            Some(_) if member.is_learner => "learner",
+            Some(_) if self.leader() == Some(member.id) => "leader",
+            Some(_) => "follower",
+        }
     }
 
     /// The voter that most of the answering voters follow.

@@ -1,15 +1,14 @@
 //! Warns when a command loses a TTL of the HTTP keys API. etcd's protocol cannot read or set one.
 
-use super::requests;
 use crate::cmd::support::{
     client::{Client, Retry, RpcError},
-    error::{CliError, Kind, note},
+    error::{CliError, note},
     gotext::quote,
 };
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::RangeRequest,
-    storage::{ExpiringRequest, ExpiringResponse, ListQuotasRequest},
+    storage::{ExpiringRequest, ExpiringResponse},
 };
 use tonic::Code;
 
@@ -49,28 +48,6 @@ impl Overwrites {
         self.is_done = has_ttl || !uses_v2;
         Ok(())
     }
-}
-
-/// Fails if a cluster has used the HTTP keys API. A watch shows neither its directories and TTLs, nor
-/// the revisions that change only those.
-pub(crate) async fn refuse_live_copy(client: &Client) -> Result<(), CliError> {
-    let uses_v2 = match expiring(client, &requests::with_prefix(&Bytes::new(), 0)).await? {
-        Some(reply) => reply.uses_v2,
-        // Earlier builds have directories and TTLs as keys. Unlike etcd, they have prefix quotas.
-        None => {
-            let records = RangeRequest { count_only: true, ..requests::with_prefix(&"!v2/".into(), 0) };
-            let quotas =
-                client.call(Retry::Idempotent, ListQuotasRequest {}, async |to, request| to.storage().list_quotas(request).await);
-            requests::range(client, records).await?.count > 0 && if_implemented(Box::pin(quotas).await)?.is_some()
-        }
-    };
-    if uses_v2 {
-        let text = "the source uses the HTTP keys API, whose directories and TTLs a live migration cannot copy";
-        return Err(
-            CliError::new(Kind::General, text).hint("Use `quorate snapshot save` and `snapshot restore`, which keep them")
-        );
-    }
-    Ok(())
 }
 
 /// Returns `None` if the server is etcd or an earlier build.

@@ -122,6 +122,10 @@ impl RequestCredentials {
         }
     }
 
+    pub(crate) fn token(&self) -> Option<&str> {
+        self.token.as_deref()
+    }
+
     /// The client's address.
     pub fn address(&self) -> &str {
         self.connection.as_ref().map_or("local", |connection| &connection.address)

@@ -7,7 +7,7 @@ use crate::server::{ServerHandle, Unavailable, login::LoginError};
 use quorate_state::{
     apply::Reply,
     mvcc::RevisionRefusal,
-    refusal::{AuthRefusal, MigrationRefusal, PrefixQuotaRefusal, Refusal},
+    refusal::{AuthRefusal, PrefixQuotaRefusal, Refusal},
 };
 use quorate_storage::backend::BackendError;
 
@@ -81,18 +81,16 @@ pub enum ApiError {
     InvalidAuthToken,
     VerifyOnlyKey,
     PasswordTooLong,
-    Receiving,
     DowngradeInProgress,
     TooManyDamaged,
     ReservedKey,
     EtcdMode,
     Quota(PrefixQuotaRefusal),
-    Migration(MigrationRefusal),
 }
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 69] = [
+    pub const ALL: [Self; 68] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -157,7 +155,6 @@ impl ApiError {
         Self::InvalidAuthToken,
         Self::VerifyOnlyKey,
         Self::PasswordTooLong,
-        Self::Receiving,
         Self::DowngradeInProgress,
         Self::TooManyDamaged,
         Self::ReservedKey,
@@ -254,27 +251,7 @@ impl ApiError {
                 "quorate: etcd lacks this feature, and the cluster can still go back to etcd; `quorate migrate finish` ends that",
             ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
-            Self::Receiving => (
-                FailedPrecondition,
-                "quorate: this cluster receives data from another one; it refuses changes until `quorate migrate live --finish`",
-            ),
-            Self::Migration(refusal) => (FailedPrecondition, migration_text(refusal)),
         }
-    }
-}
-
-const fn migration_text(refusal: MigrationRefusal) -> &'static str {
-    match refusal {
-        MigrationRefusal::NotEmpty => {
-            "quorate: this cluster is not empty; a live migration needs one without keys, leases and users"
-        }
-        MigrationRefusal::OtherSource => "quorate: this cluster has received data from another cluster than the given one",
-        MigrationRefusal::SameCluster => "quorate: the cluster to copy from is this one",
-        MigrationRefusal::Finished => "quorate: the migration to this cluster is complete",
-        MigrationRefusal::TakenOver => "quorate: another `quorate migrate live` has taken over",
-        MigrationRefusal::WrongPosition => "quorate: the records do not continue those that this cluster has received",
-        MigrationRefusal::Gaps => "quorate: a part of the history is missing that the other cluster has compacted",
-        MigrationRefusal::Malformed => "quorate: malformed step of a migration",
     }
 }
 
@@ -302,13 +279,11 @@ impl From<Refusal> for ApiError {
             Refusal::MemberNotLearner => Self::MemberNotLearner,
             Refusal::TooManyLearners => Self::TooManyLearners,
             Refusal::NotEnoughStarted => Self::NotEnoughStarted,
-            Refusal::Receiving => Self::Receiving,
             Refusal::Quota(refusal) => Self::Quota(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::ReservedKey => Self::ReservedKey,
             Refusal::EtcdMode => Self::EtcdMode,
             Refusal::LeaseTtlTooLarge => Self::LeaseTtlTooLarge,
-            Refusal::Migration(refusal) => Self::Migration(refusal),
             Refusal::Auth(refusal) => refusal.into(),
         }
     }

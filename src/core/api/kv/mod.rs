@@ -19,7 +19,7 @@
 //! - "Invalid auth token", "user name is empty", "permission denied" or "revision of auth store is
 //!   old" while authentication is on.
 //! - "Request is too large", or "too many requests" if the member is overloaded.
-//! - "Corrupt cluster" during that alarm, and a refusal during a live migration.
+//! - "Corrupt cluster" during that alarm.
 //! - `Unavailable` if the member stops or the request times out. The write may still be applied.
 
 mod duplicate_keys;

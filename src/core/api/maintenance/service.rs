@@ -119,6 +119,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             db_size_quota: self.server.limits.quota_bytes,
             downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
         });
+        response.metadata_mut().insert(quorate_proto::metadata::QUORATE, tonic::metadata::MetadataValue::from_static("1"));
         let members = self.server.state.members.read();
         if members.is_etcd_mode() {
             members.cluster_version().unwrap_or_default().clone_into(&mut response.get_mut().storage_version);

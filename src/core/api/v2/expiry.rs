@@ -43,7 +43,7 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
 fn may_expire(server: &ServerHandle) -> bool {
     let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
-    server.is_leader() && !is_corrupt && !state.is_etcd_mode() && !state.migration.read().is_receiving()
+    server.is_leader() && !is_corrupt && !state.is_etcd_mode()
 }
 
 /// Returns the commands for the first nodes that have expired.

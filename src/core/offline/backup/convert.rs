@@ -17,7 +17,7 @@ use super::{
 };
 use crate::offline::recovery::DataPaths;
 use quorate_raft::{HardState, LogStore, LogWrite};
-use quorate_state::etcd::{Extensions, import, is_unused, records_hash};
+use quorate_state::etcd::{import_member, is_unused};
 use quorate_storage::{
     backend::{Durable, Lmdb},
     data_dir::{
@@ -68,18 +68,10 @@ pub fn convert(etcd: EtcdMember, paths: &DataPaths, name: &str, progress: &mut d
 /// Writes a new state file, compares its hash with that of the database, and syncs it.
 fn write_state(etcd: &EtcdMember, dir: &DataDir, progress: &mut dyn FnMut(u64, u64)) -> Result<PathBuf, BackupError> {
     let (path, total) = (dir.new_state_path(), etcd.database.bytes());
-    let state = Arc::new(Lmdb::open_unsynced(&path)?);
+    let state: Arc<dyn Durable> = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
-    // A member that was killed during its first start may lack buckets.
-    let mut fill =
-        |is_unused| if is_unused { Ok(0) } else { import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)) };
-    let expected = is_unused(&etcd.database).and_then(&mut fill).map_err(at(&etcd.path))?;
-    Extensions::read(&etcd.database).map_err(at(&etcd.path))?.add_to(&(state.clone() as _))?;
-    etcd.begin_log(Arc::clone(&state))?.flush()?;
-    let found = records_hash(state.read()?.as_ref())?;
-    if found != expected {
-        return Err(BackupError::OtherHash { found, expected });
-    }
+    import_member(&etcd.database, (&etcd.members, etcd.log.start), &state, &mut |bytes| progress(bytes, total))
+        .map_err(at(&etcd.path))?;
     drop(state);
     file.sync_all().map_err(io_at(&path))?;
     Ok(path)

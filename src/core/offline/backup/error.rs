@@ -30,8 +30,6 @@ pub enum BackupError {
     NoEtcdLog { path: String },
     #[error("the database in {path} ends with entry {applied}, but its log continues after {snapshot}; use another member")]
     OlderThanLog { path: String, applied: u64, snapshot: u64 },
-    #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk. The directory is still etcd's")]
-    OtherHash { found: u32, expected: u32 },
     #[error(
         "{path} is not in etcd mode, or is leaving it, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \
          etcd cluster"

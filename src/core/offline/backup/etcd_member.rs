@@ -6,31 +6,26 @@
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
-    sync::Arc,
 };
-
-use bytes::Bytes;
-use prost::Message;
 
 use super::{
     error::{BackupError, at},
     file::open,
 };
-use crate::offline::recovery::{DataPaths, disk_space, replay::Replay};
-use quorate_raft::{AppliedState, LogEntry, LogKind, LogPoint, change_entry};
+use crate::offline::recovery::{DataPaths, disk_space};
+use quorate_raft::LogEntry;
 use quorate_state::{
-    apply::{Proposal, encode_applied},
-    etcd::{EtcdFileError, applied_index, import, read_cluster},
+    etcd::{EtcdFileError, applied_index, import, read_cluster, to_log_entry},
     membership::{MemberChange, Membership},
 };
 use quorate_storage::{
-    backend::{Backend, Durable, Lmdb, SizeEstimate, Table, table::meta},
+    backend::SizeEstimate,
     bbolt::Database,
     data_dir::{
         etcd_files::etcd_log_dir,
         paths::{log_dir, state_dir, state_file},
     },
-    etcd_log::{EtcdEntry, EtcdLog, read_etcd_log, snapshot},
+    etcd_log::{EtcdLog, read_etcd_log, snapshot},
 };
 
 /// Where etcd's data is.
@@ -59,7 +54,7 @@ pub struct EtcdMember {
     /// The entries of `log` in our form.
     pub(super) entries: Vec<LogEntry>,
     /// The cluster at the start of `log`.
-    members: Membership,
+    pub(super) members: Membership,
     /// A database that a received one has replaced. It stays locked.
     _replaced: Option<Database<File>>,
 }
@@ -105,7 +100,11 @@ impl EtcdMember {
             file.ok().and_then(|file| snapshot::v2_store(&file)).ok_or(EtcdFileError::V2Store)
         };
         let members = read_cluster(&database, &log, v2_store).map_err(at(root))?;
-        let entries = log.entries.iter().map(to_log_entry).collect::<Result<_, _>>()?;
+        let entries = log
+            .entries
+            .iter()
+            .map(|entry| to_log_entry(entry).ok_or(BackupError::UnknownEntry { index: entry.index }))
+            .collect::<Result<_, _>>()?;
         Ok(Self { database, path, log, entries, members, _replaced: replaced })
     }
 
@@ -127,39 +126,5 @@ impl EtcdMember {
             disk_space::check(to, estimate.bytes() + further)?;
         }
         Ok(())
-    }
-
-    /// Puts an imported state into etcd mode, at the start of the log. The result is not flushed yet.
-    pub(super) fn begin_log(&self, state: Arc<Lmdb>) -> Result<Replay, BackupError> {
-        let LogPoint { index, term } = self.log.start;
-        let applied = encode_applied(&AppliedState { index, term, configuration: self.members.configuration() });
-        state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;
-        let replay = Replay::begin(Arc::new(Backend::open(state)?))?;
-        replay.state.enter_etcd_mode(&self.members);
-        Ok(replay)
-    }
-}
-
-/// Converts an entry, and keeps its bytes. It must be one that this build can apply.
-fn to_log_entry(entry: &EtcdEntry) -> Result<LogEntry, BackupError> {
-    let EtcdEntry { kind, term, index, data } = entry.clone();
-    let converted = match kind {
-        0 if data.is_empty() || Proposal::decode(data.clone()).is_ok() => {
-            Some(LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() })
-        }
-        1 => MemberChange::from_etcd(data).map(|change| change_entry(index, term, change.step(), change.encode_to_vec().into())),
-        _ => None,
-    };
-    converted.ok_or(BackupError::UnknownEntry { index })
-}
-
-/// The reverse of [`to_log_entry`]. `None` if etcd does not know the entry.
-pub(super) fn to_etcd_entry(LogEntry { index, term, kind, data, context }: LogEntry) -> Option<EtcdEntry> {
-    match kind {
-        LogKind::ConfChange => Some(EtcdEntry { kind: 1, term, index, data: MemberChange::from_context(&context)?.to_etcd() }),
-        LogKind::Proposal => {
-            let is_known = data.is_empty() || Proposal::decode(data.clone()).ok()?.command.is_known_to_etcd();
-            is_known.then_some(EtcdEntry { kind: 0, term, index, data })
-        }
     }
 }

@@ -19,7 +19,6 @@ use std::{
 
 use super::{
     error::{BackupError, at, io_at},
-    etcd_member::to_etcd_entry,
     file::open,
 };
 use crate::offline::{
@@ -30,7 +29,7 @@ use quorate_raft::{AppliedState, HardState, LogEntry, LogPoint, LogStore};
 use quorate_state::{
     apply::{Command, Proposal},
     auth::AuthCommand,
-    etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, export_member, v2_store},
+    etcd::{EtcdFileError, ForNewCluster, copy, export as export_state, export_member, to_etcd_entry, v2_store},
     membership::Membership,
 };
 use quorate_storage::{

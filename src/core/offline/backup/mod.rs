@@ -5,7 +5,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`save`] | writes a backup that arrives from a server |
-//! | [`contents`] | reads a backup for a live migration |
+//! | [`contents`] | reads the records of a backup |
 //! | [`etcd_member`] | reads a backup, or the directory of an etcd member that does not run |
 //! | [`mod@restore`] | creates a data directory of ours from either of them |
 //! | [`mod@convert`] | makes etcd's directory ours, in place |
@@ -26,7 +26,7 @@ mod storage_version;
 #[cfg(test)]
 mod tests;
 
-pub use contents::{BackupContents, position, record};
+pub use contents::records;
 pub use convert::{convert, needs_conversion};
 pub use error::BackupError;
 pub use etcd_member::{EtcdMember, Source};

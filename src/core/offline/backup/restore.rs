@@ -15,15 +15,17 @@ use super::{
     error::{BackupError, at, io_at},
     etcd_member::{EtcdMember, Source},
 };
+use crate::offline::recovery::replay::Replay;
 use crate::offline::{
     new_cluster::{NewCluster, clear, start_log},
     recovery::{DataPaths, RecoveryError},
 };
 use quorate_raft::LogPoint;
 use quorate_state::{
-    etcd::{Extensions, import},
+    etcd::{Extensions, begin_etcd_mode, import},
     mvcc::StoredRevisions,
 };
+use quorate_storage::backend::Backend;
 use quorate_storage::{
     backend::{Durable, Lmdb, Table, table::meta},
     data_dir::DataDir,
@@ -85,7 +87,8 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
 /// Applies all entries, as if this member became the leader. The commit index in the log cannot be
 /// used, because it lags behind acknowledged writes. Then it removes what belongs to the old cluster.
 fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), BackupError> {
-    let mut replay = etcd.begin_log(Arc::clone(state))?;
+    begin_etcd_mode(&etcd.members, etcd.log.start, &(state.clone() as _)).map_err(at(&etcd.path))?;
+    let mut replay = Replay::begin(Arc::new(Backend::open(state.clone())?))?;
     replay.apply(etcd.entries.clone())?;
     replay.flush()?;
     clear(state.as_ref(), Table::Token)?;

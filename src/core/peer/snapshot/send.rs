@@ -81,7 +81,7 @@ impl SendError {
 
 /// Reports once to the raft thread how the transfer ended. Dropping it reports a failure.
 pub(crate) struct Report {
-    inbound: Arc<dyn Inbound>,
+    pub inbound: Arc<dyn Inbound>,
     member: u64,
     is_reported: bool,
 }

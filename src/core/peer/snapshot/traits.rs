@@ -1,6 +1,10 @@
 //! Where a transfer reads its rows and where it stores them. `server/disk/snapshots.rs` implements both.
 
+use std::io::Read;
+
 use quorate_proto::peer as wire;
+use quorate_raft::AppliedState;
+use quorate_storage::backend::DurableRead;
 
 use super::rows::{Block, PackedRows};
 
@@ -11,6 +15,11 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// `message` is the one that Raft asked to send. Its snapshot metadata is replaced by the
     /// metadata of the opened state, which is never older.
     fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String>;
+    /// Opens the newest durable state as it is stored, to convert it for a member of etcd.
+    fn read(&self) -> Result<Box<dyn DurableRead>, String> {
+        Err("this member has no stored state".into())
+    }
+
     /// Checks whether the snapshot may stay open. Called about once a second, also while the
     /// receiver accepts no data.
     ///
@@ -51,6 +60,11 @@ pub struct RowPosition {
 pub trait SnapshotSink: Send {
     /// Stores rows of one table in key order. Each table is complete before the next one begins.
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String>;
+    /// Stores etcd's database instead of rows. `applied` and `v2_store` are from its Raft message.
+    fn etcd_database(&mut self, _database: &mut dyn Read, _applied: &AppliedState, _v2_store: Vec<u8>) -> Result<(), String> {
+        Err("this member cannot store a database of etcd".into())
+    }
+
     /// Makes the snapshot durable, passes it and its Raft message to the node, and returns its
     /// applied index.
     fn finish(self: Box<Self>) -> Result<u64, String>;

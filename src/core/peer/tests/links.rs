@@ -225,9 +225,9 @@ async fn promote_request_reaches_the_leader() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     introduce(&[&one, &two]);
     two.connected_to(1).await;
-    assert_eq!(two.outbox.promote_member(1, 7).await.unwrap(), wire::PromoteVerdict::Promoted);
-    assert_eq!(two.outbox.promote_member(1, 13).await.unwrap(), wire::PromoteVerdict::LearnerNotReady);
-    assert_eq!(two.outbox.promote_member(9, 7).await.unwrap_err().code(), Code::Unavailable);
+    assert_eq!(two.outbox.promote_member(1, 7, None).await.unwrap(), wire::PromoteVerdict::Promoted);
+    assert_eq!(two.outbox.promote_member(1, 13, None).await.unwrap(), wire::PromoteVerdict::LearnerNotReady);
+    assert_eq!(two.outbox.promote_member(9, 7, None).await.unwrap_err().code(), Code::Unavailable);
 }
 
 #[tokio::test]

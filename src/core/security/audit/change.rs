@@ -1,11 +1,8 @@
 //! Describes a change for the audit log: the requested operation before it is applied, and its
 //! effect afterwards.
 
-use quorate_proto::{
-    etcdserverpb::{
-        CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
-    },
-    migration::{Begin, step::Action},
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
 };
 use serde::Serialize;
 
@@ -134,13 +131,6 @@ impl Change {
             Command::Downgrade(request) if request.enabled => Self::of("downgrade enable", request.ver.clone()),
             Command::Downgrade(_) => Self::plain("downgrade cancel"),
             Command::Auth(change) => Self::of_auth(change)?,
-            Command::Migration(step) => match step.action {
-                Some(Action::Begin(Begin { source, .. })) => Self::of("migration begin", format!("{source:x}")),
-                Some(Action::Users(_)) => Self::plain("migration users"),
-                Some(Action::Open(_)) => Self::plain("migration end"),
-                // The other steps only copy data, and are not logged.
-                _ => return None,
-            },
             Command::EndEtcdMode => Self::plain("migrate finish"),
             Command::LeaseCheckpoint(_)
             | Command::Nothing

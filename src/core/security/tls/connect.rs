@@ -12,7 +12,7 @@ use std::{
 
 use http::Uri;
 use hyper_util::{
-    client::legacy::connect::{HttpConnector, dns::Name},
+    client::legacy::connect::{Connected, Connection, HttpConnector, dns::Name},
     rt::TokioIo,
 };
 use tokio::net::UnixStream;
@@ -196,6 +196,12 @@ fn innermost(error: impl std::error::Error + 'static) -> io::Error {
             None => io::Error::new(error.kind(), error.to_string()),
         },
         None => io::Error::other(cause.to_string()),
+    }
+}
+
+impl Connection for Stream {
+    fn connected(&self) -> Connected {
+        Connected::new()
     }
 }
 

@@ -160,15 +160,7 @@ impl ApplyLoop {
                 outcomes.push((id, Delivery { outcome: Ok(outcome), charge, times: Some([committed, began, now]) }));
             }
             changes.extend(changed);
-            if !caused.is_empty() {
-                let ends_batch = caused.contains(&Effect::AuthenticationReceived);
-                effects.extend(caused);
-                if ends_batch {
-                    // A live migration has enabled authentication. Open watches must end before
-                    // they get the records of later entries.
-                    break;
-                }
-            }
+            effects.extend(caused);
         }
         applier.end_batch();
         drop(applier);
@@ -219,12 +211,9 @@ impl ApplyLoop {
                 Effect::Compacted { revision, previous } => {
                     // The hash covers what was readable until now, so it must come before the
                     // sweep.
-                    self.compact_hashes.add(&self.backend, *revision, *previous);
+                    self.compact_hashes.add(&self.backend, *revision, *previous, self.members.read().is_etcd_mode());
                 }
                 // Watchers read the new revisions from history.
-                Effect::HistoryReceived if self.watch.active() => self.watch.reset(),
-                Effect::HistoryReceived => {}
-                Effect::AuthenticationReceived => self.watch.end_open_streams(),
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => tracing::info!(cluster_version = %version, "set cluster version"),
                 Effect::FormatRaised { format, expiring } => {

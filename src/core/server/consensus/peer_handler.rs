@@ -1,6 +1,6 @@
 //! Handles requests and messages from other members, and reports of the links.
 
-use std::sync::Arc;
+use std::{io::Read, sync::Arc};
 
 use prost::Message;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
@@ -8,7 +8,7 @@ use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 use crate::{
     limits::SERVER_VERSION,
     peer::{
-        DirectoryMismatch, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
+        DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
         SnapshotTransferEvent,
     },
     server::{
@@ -24,6 +24,7 @@ use crate::{
         unavailable::Unavailable,
     },
 };
+use quorate_raft::AppliedState;
 use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 /// Handles what other members send.
@@ -154,6 +155,14 @@ impl Inbound for PeerHandler {
         })
     }
 
+    fn etcd_mode(&self) -> Option<EtcdMode> {
+        let members = self.server.state.members.read();
+        (members.is_etcd_mode() || members.is_empty()).then(|| EtcdMode {
+            version: members.decided_version().filter(|_| !members.is_before("3.1")).unwrap_or(SERVER_VERSION).to_owned(),
+            is_downgrading: members.downgrade().is_some(),
+        })
+    }
+
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
         let known = self.server.state.members.read();
         let members = known.iter().map(|member| wire::ClusterMember {
@@ -183,6 +192,10 @@ struct MeasuredSink {
 impl SnapshotSink for MeasuredSink {
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
         self.sink.rows(table, rows)
+    }
+
+    fn etcd_database(&mut self, database: &mut dyn Read, applied: &AppliedState, v2_store: Vec<u8>) -> Result<(), String> {
+        self.sink.etcd_database(database, applied, v2_store)
     }
 
     fn finish(self: Box<Self>) -> Result<u64, String> {

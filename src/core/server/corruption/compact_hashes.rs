@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::server::disk::{flusher::FlushSignal, sweep_progress::SweepProgress};
-use quorate_state::mvcc::{View, hash_changes_in, hash_view};
+use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view};
 use quorate_storage::backend::{Backend, BackendError};
 
 /// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
@@ -41,7 +41,7 @@ struct Hash {
 struct Job {
     view: View,
     compact_revision: i64,
-    is_full: bool,
+    hash: fn(&View, i64) -> Result<u32, BackendError>,
     value: watch::Sender<Option<u32>>,
     /// Must be the last field: it is dropped after the view is closed.
     _sweep: SweepOnDrop,
@@ -100,7 +100,7 @@ impl HashJobs {
 
 impl Job {
     fn run(self) -> Result<(), BackendError> {
-        let hash = if self.is_full { hash_view } else { hash_changes_in }(&self.view, self.compact_revision)?;
+        let hash = (self.hash)(&self.view, self.compact_revision)?;
         // This fails if the hash has been dropped from the list meanwhile.
         let _ = self.value.send(Some(hash));
         Ok(())
@@ -117,7 +117,7 @@ impl CompactHashes {
 
     /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
     /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
-    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64) {
+    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, is_etcd_mode: bool) {
         let sweep_on_drop = SweepOnDrop { sweep: Arc::clone(&self.sweep), flush: self.flush.clone(), revision };
         let view = View::new(backend.state(), revision);
         if let Err(error) = view.disk() {
@@ -125,8 +125,14 @@ impl CompactHashes {
             return;
         }
         let is_full = is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let hash = match (is_full, is_etcd_mode) {
+            (false, _) => hash_changes_in,
+            (true, true) => hash_compaction_as_etcd,
+            // Members of earlier builds must arrive at the same hash.
+            (true, false) => hash_view,
+        };
         let (value, computed) = watch::channel(None);
-        match self.jobs.try_send(Job { view, compact_revision: previous, is_full, value, _sweep: sweep_on_drop }) {
+        match self.jobs.try_send(Job { view, compact_revision: previous, hash, value, _sweep: sweep_on_drop }) {
             Ok(()) => {}
             Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
         }

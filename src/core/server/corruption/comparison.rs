@@ -17,8 +17,17 @@ use quorate_storage::backend::DAMAGE_REMEDY;
 const REVISIONS_AT_START: i64 = 1000;
 const AT_START_WITHIN: Duration = Duration::from_millis(500);
 
+/// etcd hashes only all its data, and applies no writes meanwhile. So a starting member waits this long for
+/// it, and later comparisons take at most one in this many parts of the time.
+const WHOLE_AT_START_WITHIN: Duration = Duration::from_secs(10);
+const WHOLE_HASHES_PART: u32 = 1000;
+const PAUSE_MAX: Duration = Duration::from_secs(3600);
+
 /// The reason why a member stops whose hash is not that of a quorum.
 pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
+
+const NO_MAJORITY_WITH_ETCD: &str = "the members have different hashes, and none has a quorum; members of etcd 3.5 and 3.6 can \
+                                     differ among themselves. Run `quorate migrate status` before you replace another member";
 
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
 pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
@@ -65,11 +74,13 @@ impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it differs.
     pub(crate) async fn at_start(&self) -> Option<String> {
         let scope = self.changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START);
-        match self.server.clock.timeout(AT_START_WITHIN, self.compare(scope)).await {
+        let limit = if matches!(scope, HashScope::History(_)) { WHOLE_AT_START_WITHIN } else { AT_START_WITHIN };
+        match self.server.clock.timeout(limit, self.compare(scope)).await {
             Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity.member_id) => {
                 return Some(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
             Ok(Verdict::Decided { .. }) => tracing::info!("initial corruption checking passed; no corruption"),
+            Ok(Verdict::NoMajority) if self.server.state.is_etcd_mode() => tracing::warn!("{NO_MAJORITY_WITH_ETCD}"),
             _ => tracing::info!("initial corruption check skipped: no quorum of members has answered alike"),
         }
         None
@@ -91,11 +102,17 @@ impl Comparison {
         if has_changes_of_etcd {
             checked -= REVISIONS_AT_START;
         }
-        let mut previous = checked;
+        let (mut previous, mut pause) = (checked, interval);
         loop {
-            self.server.clock.sleep(interval).await;
+            self.server.clock.sleep(pause).await;
+            let began = self.server.clock.now();
             let (current, compact) = (store.current_revision(), store.compact_revision());
             let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
+            pause = if self.has_etcd() {
+                interval.max((self.server.clock.now() - began) * WHOLE_HASHES_PART).min(PAUSE_MAX)
+            } else {
+                interval
+            };
             has_changes_of_etcd &= !is_checked && self.is_responsible();
             if !has_changes_of_etcd {
                 // A new leader repeats the last interval, which its predecessor may have missed.
@@ -130,8 +147,16 @@ impl Comparison {
         (self.server.is_leader() || self.server.state.is_etcd_mode()) && !self.server.node.status().is_alone
     }
 
+    fn has_etcd(&self) -> bool {
+        self.server.possible_etcd_members().iter().any(|member| self.server.transport.runs_etcd(member.id))
+    }
+
+    /// Returns the smallest scope that has the changes after `revision`, and that all members can hash.
     fn changes_after(&self, revision: i64) -> HashScope {
         let store = &self.server.state.store;
+        if self.has_etcd() {
+            return HashScope::History(store.current_revision());
+        }
         HashScope::Changes { after: revision.max(store.compact_revision()).max(0), to: store.current_revision() }
     }
 
@@ -139,6 +164,11 @@ impl Comparison {
     async fn check(&self, scope: HashScope) -> bool {
         let (kind, members) = match self.compare(scope).await {
             Verdict::Decided { differing, .. } => (AlarmKind::Damaged, differing),
+            // The alarm would stop all writes, also on the members of etcd.
+            Verdict::NoMajority if !self.server.possible_etcd_members().is_empty() => {
+                tracing::warn!(?scope, "{NO_MAJORITY_WITH_ETCD}");
+                return false;
+            }
             Verdict::NoMajority => (AlarmKind::Corrupt, vec![0]),
             Verdict::Unknown => return false,
         };
@@ -158,6 +188,18 @@ impl Comparison {
     }
 
     async fn compare(&self, scope: HashScope) -> Verdict {
+        let verdict = self.compare_at(scope).await;
+        let (Verdict::Unknown, HashScope::History(own)) = (&verdict, scope) else { return verdict };
+        // If this member has applied a write that etcd has refused, etcd lacks its revision.
+        let others = self.server.possible_etcd_members();
+        let revisions = join_all(others.iter().map(|member| self.link.revision_of_etcd(member.id))).await;
+        match revisions.into_iter().flatten().max() {
+            Some(revision) if (1..own).contains(&revision) => self.compare_at(HashScope::History(revision)).await,
+            _ => verdict,
+        }
+    }
+
+    async fn compare_at(&self, scope: HashScope) -> Verdict {
         let mut members = self.server.members();
         let voters = members.iter().filter(|member| !member.is_learner).count();
         members.retain(|member| !self.server.state.alarms.read().has(AlarmKind::Damaged, member.id));

@@ -12,6 +12,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -24,15 +25,21 @@ use crate::{
     peer::{Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource},
     server::consensus::node_handle::NodeHandle,
 };
-use quorate_state::apply::read_applied;
+use quorate_raft::AppliedState;
+use quorate_state::{
+    apply::read_applied,
+    etcd::{EtcdFileError, applied_index, check_version, import_member, read_cluster},
+};
 use quorate_storage::{
     backend::{
         Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table,
         index::{self, FlatImport, FlatVersions, flat_row},
         table::meta,
     },
+    bbolt::Database,
     data_dir::DataDir,
     disk_space::DiskSpace,
+    etcd_log::EtcdLog,
 };
 
 /// Bytes of received rows per commit. LMDB copies them, so memory holds twice as much. Commits are
@@ -59,6 +66,10 @@ impl SnapshotSource for BackendSnapshotSource {
         let applied = applied.ok_or("nothing is flushed yet")?;
         message.snapshot = Some(wire::Snapshot::decode(applied).map_err(|error| error.to_string())?);
         Ok(OpenSnapshot { header: message, reader: Box::new(DiskReader::new(disk)) })
+    }
+
+    fn read(&self) -> Result<Box<dyn DurableRead>, String> {
+        self.backend.state().durable.read().map_err(|error| error.to_string())
     }
 
     fn may_stay_open(&self) -> Result<(), String> {
@@ -394,6 +405,23 @@ impl SnapshotSink for IncomingSnapshot {
         self.pending_bytes += rows.bytes();
         self.pending.push((table, rows));
         if self.pending_bytes >= BYTES_PER_COMMIT { self.write() } else { Ok(()) }
+    }
+
+    fn etcd_database(&mut self, database: &mut dyn Read, applied: &AppliedState, v2_store: Vec<u8>) -> Result<(), String> {
+        let convert = || {
+            // The file has no name, so a crash leaves nothing behind.
+            let mut file = tempfile::tempfile_in(self.path.with_file_name(""))?;
+            io::copy(database, &mut file)?;
+            let database = Database::open(file)?;
+            check_version(&database)?;
+            let members = read_cluster(&database, &EtcdLog { snapshot: applied.point(), ..EtcdLog::default() }, || Ok(v2_store))?;
+            // The database does not count entries that change nothing in it.
+            if members.configuration() != applied.configuration || applied_index(&database)? > applied.index {
+                return Err(io::Error::other("the database is not the one that its message describes").into());
+            }
+            import_member(&database, (&members, applied.point()), self.disk.as_ref().expect("open until finished"), &mut |_| {})
+        };
+        convert().map_err(|error: EtcdFileError| error.to_string())
     }
 
     fn finish(mut self: Box<Self>) -> Result<u64, String> {

@@ -95,7 +95,7 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
 }
 
 /// Returns the ids of this member's alarm and, on the leader, of the alarms of absent members.
-/// Alarms with other ids belong to operators or to a live migration.
+/// Alarms with other ids belong to operators.
 fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
     let mut ids: Vec<_> =
         server.state.alarms.read().iter().filter(|(kind, _)| *kind == AlarmKind::NoSpace).map(|(_, id)| id).collect();

@@ -27,11 +27,6 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
     if !server.is_leader() {
         return Ok(None);
     }
-    if server.state.migration.read().is_receiving() {
-        // Leases arrive at the end of a live migration. Their clients must not take them for
-        // expired.
-        return Err(Unavailable::Timeout);
-    }
     let clock = &server.clock;
     let deadline = clock.now() + server.limits.request_timeout;
     let mut ttls = vec![0; ids.len()];
@@ -94,9 +89,6 @@ pub(crate) async fn lease_time_left_here(
     server.linearizable().await?;
     if !server.is_leader() {
         return Ok(None);
-    }
-    if server.state.migration.read().is_receiving() {
-        return Err(Unavailable::Timeout);
     }
     if server.state.lessor.read().get(id).is_none() {
         // The grant may be acknowledged but not yet applied here, so this member catches up.

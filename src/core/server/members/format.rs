@@ -11,10 +11,7 @@ use quorate_state::{
 /// Proposes the format of this build, if every member is connected and knows it. Otherwise it does
 /// nothing, and the leader tries again later.
 pub(crate) async fn raise_format(server: &ServerHandle) {
-    if server.state.members.read().format() >= FORMAT
-        || server.state.is_etcd_mode()
-        || server.state.migration.read().is_receiving()
-    {
+    if server.state.members.read().format() >= FORMAT || server.state.is_etcd_mode() {
         return;
     }
     let members: Vec<_> = server.members().iter().map(|member| member.id).collect();

@@ -58,15 +58,15 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
     Ok(tokio::try_join!(refuse_etcd_peers(config, &urls), found)?.1)
 }
 
-/// Refuses to start while etcd runs at one of these peer URLs.
+/// Refuses to start while an etcd of an unsupported version runs at one of these peer URLs.
 pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) -> Result<(), ServeError> {
     let tls = super::tls_files::peer_calls(config)?;
     let answers = join_all(
-        urls.iter().map(|url| peer::runs_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address)),
+        urls.iter().map(|url| peer::unsupported_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address)),
     )
     .await;
-    let etcd = urls.iter().zip(answers).find(|(_, runs_etcd)| *runs_etcd);
-    etcd.map_or(Ok(()), |(url, _)| Err(ServeError::PeerRunsEtcd { url: url.clone() }))
+    let etcd = urls.iter().zip(answers).find_map(|(url, version)| Some((url.clone(), version?)));
+    etcd.map_or(Ok(()), |(url, version)| Err(ServeError::UnsupportedEtcd { url, version }))
 }
 
 /// Refuses to start a cluster with one member while the members of an earlier one call it.

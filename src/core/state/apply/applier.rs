@@ -14,13 +14,13 @@ use super::{
         auth::{AuthCommand, Author, has_keys},
         lease::LEASE_TTL_SECS_MAX,
         membership::{FormatChange, Member, MemberChange, Membership, Operation, TREE_TABLE_FORMAT, quorum},
-        mvcc::{RevisionChanges, View, WriteTxn, WriterDisk},
+        mvcc::{RevisionChanges, WriteTxn, WriterDisk},
         refusal::Refusal,
         tree::{TreeWrite, old_format},
     },
     command::{Command, Proposal, UnknownCommand},
     etcd_mode::EtcdSettings,
-    kv, migration,
+    kv,
     outcome::{Applied, Effect, OpReply, Reply},
     reads::Reads,
     shared_state::SharedState,
@@ -144,16 +144,9 @@ impl Applier {
                 {
                     done = self.command(&writes, &proposal.author, entry, &mut reads)?;
                 }
-                // A step of a migration adds any number of revisions, without watch events.
-                if !matches!(proposal.command, Command::Migration(_)) {
-                    let added = self.state.store.current_revision() - before;
-                    assert_eq!(
-                        added,
-                        i64::from(done.changes.is_some()),
-                        "a command adds one revision if it changes keys, else none"
-                    );
-                    assert!(done.outcome.is_ok() || added == 0, "a refused command changes no key");
-                }
+                let added = self.state.store.current_revision() - before;
+                assert_eq!(added, i64::from(done.changes.is_some()), "a command adds one revision if it changes keys, else none");
+                assert!(done.outcome.is_ok() || added == 0, "a refused command changes no key");
                 if let Some(changes) = &done.changes {
                     self.state.quotas.write().record(&self.state.store, changes)?;
                 }
@@ -184,6 +177,11 @@ impl Applier {
             Command::LeaseRevoke(revoke) if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) => {
                 Ok(())
             }
+            Command::Txn(txn) if self.state.auth.is_enabled() && self.state.is_etcd_mode() => {
+                self.state.check_command_permission(author, command)?;
+                let orders_ends = !self.is_etcd_mode_before("3.7");
+                Ok(self.state.auth.read().check_reversed_ranges(author, txn, orders_ends)?)
+            }
             _ => self.state.check_command_permission(author, command),
         }
     }
@@ -191,7 +189,7 @@ impl Applier {
     /// Applies the command of an entry.
     fn command(&mut self, command: &Command, author: &Author, entry: &Committed, reads: &mut Reads) -> Result<Applied, Fault> {
         let allowed = self.alarms_allow(command).and_then(|()| self.check_permission(author, command));
-        if let Err(refusal) = allowed.and_then(|()| self.migration_allows(command)) {
+        if let Err(refusal) = allowed {
             return Ok(Applied::refused(refusal));
         }
         match command {
@@ -257,14 +255,6 @@ impl Applier {
                 Ok(self.change_member(&MemberChange::new(Operation::Update, member)))
             }
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
-            Command::Migration(step) => {
-                // The step may add keys to ranges that the writer remembers as empty.
-                self.disk = WriterDisk::default();
-                Ok(match migration::run_step(&self.state, step)? {
-                    Ok(effects) => Applied::done(Reply::Migration(Box::new(self.state.migration_state())), effects),
-                    Err(refusal) => Applied::refused(refusal),
-                })
-            }
             Command::MemberAttributes(request) => {
                 let own = request.member_attributes.clone().unwrap_or_default();
                 let generation = self.state.generation();
@@ -290,38 +280,18 @@ impl Applier {
                 | Command::LeaseRevoke(_)
                 | Command::LeaseExpire(_)
         );
-        let changes = changes || migration::adds_data(command);
         if changes && alarms.is_raised(AlarmKind::Corrupt) {
             return Err(Refusal::Corrupt);
         }
         let grows = match command {
             Command::LeaseGrant(_) => true,
             Command::Tree(write) => write.action().stores(),
-            _ => command.has_put(|_| true) || migration::adds_data(command),
+            _ => command.has_put(|_| true),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
             return Err(Refusal::NoSpace);
         }
         Ok(())
-    }
-
-    /// Refuses changes by clients while data comes from another cluster. Logins are allowed.
-    fn migration_allows(&self, command: &Command) -> Result<(), Refusal> {
-        let changes = match command {
-            Command::Auth(change) => !change.is_about_tokens(),
-            Command::Put(_)
-            | Command::DeleteRange(_)
-            | Command::Txn(_)
-            | Command::Tree(_)
-            | Command::Compact(_)
-            | Command::LeaseGrant(_)
-            | Command::LeaseRevoke(_)
-            | Command::Quota(_)
-            | Command::Format(_)
-            | Command::LeaseExpire(_) => true,
-            _ => false,
-        };
-        if changes && self.state.migration.read().is_receiving() { Err(Refusal::Receiving) } else { Ok(()) }
     }
 
     fn auth(&self, change: &AuthCommand, author: &Author, index: u64) -> Applied {
@@ -372,12 +342,9 @@ impl Applier {
 
     /// Updates the records of the tree after a command of the v3 API.
     fn update_tree(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
-        let (store, records) = (&self.state.store, &self.state.tree.records);
+        let records = &self.state.tree.records;
         match (command, changes) {
             (Command::Tree(_), _) => {}
-            (Command::Migration(_), _) if !records.read().has_table() => {
-                *records.write() = old_format::load(&View::new(store.backend().state(), store.current_revision()))?;
-            }
             (_, Some(RevisionChanges { revision, changes })) => {
                 let mut records = records.write();
                 if !records.has_table() {
@@ -454,7 +421,9 @@ impl Applier {
     }
 
     fn alarm(&self, request: &AlarmRequest) -> Applied {
-        let kind = AlarmKind::from_number(request.alarm.cast_unsigned());
+        // The numbers of our own kinds mean nothing in etcd.
+        let is_known = |kind: &AlarmKind| matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !self.state.is_etcd_mode();
+        let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
         let may_exclude = self.may_exclude(request.member_id);
         let mut alarms = self.state.alarms.write();
         let generation = self.state.generation();

@@ -14,11 +14,10 @@ use prost::{
 };
 use quorate_proto::{
     etcdserverpb::{
-        AlarmRequest, CompactionRequest, DeleteRangeRequest, LeaseCheckpointRequest, LeaseGrantRequest, LeaseRevokeRequest,
-        MemberUpdateRequest, PutRequest, RequestHeader, TxnRequest, request_op::Request,
+        AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpointRequest, LeaseGrantRequest,
+        LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestHeader, RequestOp, TxnRequest, request_op::Request,
     },
     membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest},
-    migration::Step,
 };
 
 use super::super::{
@@ -58,8 +57,6 @@ pub enum Command {
     LeaseExpire(LeaseExpiry),
     ClusterOrigin(ClusterOrigin),
     Auth(AuthCommand),
-    /// A step of a live migration from another cluster.
-    Migration(Step),
     /// A write of the HTTP keys API.
     Tree(Box<TreeWrite>),
     Quota(PrefixQuotaChange),
@@ -107,7 +104,6 @@ impl Command {
             Self::MemberAttributes(_) => "ClusterMemberAttrSet",
             Self::MemberUpdate(_) => "MemberUpdate",
             Self::ClusterOrigin(_) => "ClusterOriginSet",
-            Self::Migration(_) => "Migration",
             Self::Auth(_) => "Auth",
             Self::Tree(_) => "V2",
             Self::Quota(_) => "QuotaSet",
@@ -150,7 +146,6 @@ impl Command {
             Self::MemberUpdate(_) => 20_000,
             Self::LeaseExpire(_) => 20_002,
             Self::ClusterOrigin(_) => 20_005,
-            Self::Migration(_) => 20_006,
             Self::Tree(_) => 20_007,
             Self::Quota(_) => 20_008,
             Self::Format(_) => 20_009,
@@ -177,7 +172,6 @@ impl Command {
             Self::MemberUpdate(m) => Message::encoded_len(m),
             Self::LeaseExpire(m) => Message::encoded_len(m),
             Self::ClusterOrigin(m) => Message::encoded_len(m),
-            Self::Migration(m) => Message::encoded_len(m),
             Self::Tree(m) => Message::encoded_len(m),
             Self::Format(m) => Message::encoded_len(m),
             Self::Nothing | Self::EndEtcdMode => 0,
@@ -202,7 +196,6 @@ impl Command {
             Self::MemberUpdate(m) => m.encode_raw(out),
             Self::LeaseExpire(m) => m.encode_raw(out),
             Self::ClusterOrigin(m) => m.encode_raw(out),
-            Self::Migration(m) => m.encode_raw(out),
             Self::Tree(m) => m.encode_raw(out),
             Self::Format(m) => m.encode_raw(out),
             Self::Nothing | Self::EndEtcdMode => {}
@@ -216,7 +209,7 @@ impl Command {
         Ok(Some(match tag {
             4 => Self::Put(PutRequest::decode(body)?),
             5 => Self::DeleteRange(DeleteRangeRequest::decode(body)?),
-            6 => Self::Txn(TxnRequest::decode(body)?),
+            6 => Self::Txn(TxnRequest::decode(body.clone()).or_else(|_| decode_deep_txn(body, NESTED_TXNS_MAX))?),
             7 => Self::Compact(CompactionRequest::decode(body)?),
             8 => Self::LeaseGrant(LeaseGrantRequest::decode(body)?),
             9 => Self::LeaseRevoke(LeaseRevokeRequest::decode(body)?),
@@ -227,7 +220,7 @@ impl Command {
             20_000 => Self::MemberUpdate(MemberUpdateRequest::decode(body)?),
             20_002 => Self::LeaseExpire(LeaseExpiry::decode(body)?),
             20_005 => Self::ClusterOrigin(ClusterOrigin::decode(body)?),
-            20_006 => Self::Migration(Step::decode(body)?),
+            // 20,006 was a step of a live migration.
             20_007 => Self::Tree(Message::decode(body)?),
             20_008 => Self::Quota(Message::decode(body)?),
             20_009 => Self::Format(Message::decode(body)?),
@@ -238,6 +231,34 @@ impl Command {
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
     }
+}
+
+/// etcd nests transactions as deep as `--max-txn-ops`, which is 128 by default. prost stops at 50.
+const NESTED_TXNS_MAX: usize = 256;
+
+/// Decodes the outer `levels` of a transaction one at a time.
+fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError> {
+    #[derive(Message)]
+    struct Txn {
+        #[prost(message, repeated, tag = "1")]
+        compare: Vec<Compare>,
+        #[prost(bytes = "bytes", repeated, tag = "2")]
+        success: Vec<Bytes>,
+        #[prost(bytes = "bytes", repeated, tag = "3")]
+        failure: Vec<Bytes>,
+    }
+    #[derive(Message)]
+    struct Op {
+        #[prost(bytes = "bytes", optional, tag = "4")]
+        txn: Option<Bytes>,
+    }
+    let decode = |op: Bytes| match Op::decode(op.clone())?.txn.filter(|_| levels > 0) {
+        Some(nested) => Ok(RequestOp { request: Some(Request::RequestTxn(decode_deep_txn(nested, levels - 1)?)) }),
+        None => RequestOp::decode(op),
+    };
+    let Txn { compare, success, failure } = Txn::decode(body)?;
+    let [success, failure] = [success, failure].map(|ops| ops.into_iter().map(decode).collect::<Result<_, _>>());
+    Ok(TxnRequest { compare, success: success?, failure: failure? })
 }
 
 fn auth_tag(command: &AuthCommand) -> u32 {

@@ -9,6 +9,8 @@
 //! | grant of a lease | its TTL is checked and raised when it is applied |
 //! | revoke of a lease without keys | needs no user |
 //! | transaction, below cluster version 3.7 | a refused range does not stop the writes, unless it is nested |
+//! | transaction with a reversed range | its permission is searched as in etcd (`auth/reversed.rs`) |
+//! | alarm of a kind that etcd lacks | has no effect |
 //! | password in plain text, from etcd 3.4 | is hashed when it is applied |
 //!
 //! Source: etcd 3.5 to 3.7, `applyEntryNormal` and `applyConfChange` in `server/etcdserver/server.go`.

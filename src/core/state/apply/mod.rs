@@ -18,8 +18,6 @@ mod command;
 mod compare;
 mod etcd_mode;
 mod kv;
-mod migration;
-mod migration_state;
 mod outcome;
 mod reads;
 #[cfg(test)]
@@ -35,7 +33,6 @@ pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied
 pub use command::{ClusterOrigin, Command, LeaseExpiry, Proposal};
 pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use kv::range_options;
-pub use migration_state::Migration;
 pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};
 pub use reads::Reads;
 pub use shared_state::SharedState;

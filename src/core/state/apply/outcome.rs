@@ -2,7 +2,6 @@
 //! effects for the server.
 
 use bytes::Bytes;
-use quorate_proto::migration::State;
 
 use super::super::{
     alarm::AlarmKind,
@@ -62,8 +61,6 @@ pub enum Reply {
         revision: i64,
         index: u64,
     },
-    /// The state of a live migration after a step.
-    Migration(Box<State>),
     Tree(Box<TreeReply>),
     Done,
 }
@@ -121,10 +118,6 @@ pub enum Effect {
         id: i64,
         remaining_secs: i64,
     },
-    /// A live migration has made revisions readable, or history unreadable.
-    HistoryReceived,
-    /// A live migration has enabled authentication. Open watches had no check of permissions.
-    AuthenticationReceived,
     /// History below `revision` is compacted and can be deleted. `previous` is the compact revision
     /// before.
     Compacted {

@@ -4,8 +4,6 @@
 //! Lines that begin with a space are output. To update them, run `QUORATE_UPDATE_SCRIPTS=1 cargo
 //! test --lib script` and review the difference.
 
-mod steps;
-
 use std::{fmt::Write, fs, path::Path, sync::Arc};
 
 use bytes::Bytes;
@@ -168,7 +166,6 @@ impl World {
         match outcome {
             Ok(Reply::Op(op)) => show_op(&op, 2, out),
             Ok(Reply::Tree(reply)) => writeln!(out, "  {reply:?}").unwrap(),
-            Ok(Reply::Migration(state)) => writeln!(out, "  {}", steps::show(&state)).unwrap(),
             Ok(reply) => writeln!(out, "  {reply:?}").unwrap(),
             Err(refusal) => writeln!(out, "  refused: {refusal:?} ({refusal})").unwrap(),
         }
@@ -246,7 +243,6 @@ impl Words {
             "checkpoint" => Command::LeaseCheckpoint(LeaseCheckpointRequest {
                 checkpoints: vec![LeaseCheckpoint { id: number(), remaining_ttl: number() }],
             }),
-            "step" => Command::Migration(steps::step(&self.rest())),
             "alarm" => Command::Alarm(self.alarm()),
             "auth" | "user" | "role" | "login" => Command::Auth(self.auth(verb)),
             _ => match self.op(verb) {

@@ -1,4 +1,4 @@
-//! The replicated state: keys, leases, members, alarms, prefix quotas, users, the tree and a live migration.
+//! The replicated state: keys, leases, members, alarms, prefix quotas, users and the tree.
 
 use std::sync::Arc;
 
@@ -15,10 +15,9 @@ use super::{
         tree::{Records, Tree, records::is_record},
     },
     command::Command,
-    migration_state::Migration,
 };
 use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
-use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
+use quorate_storage::backend::{Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
 #[derive(Clone)]
@@ -30,11 +29,10 @@ pub struct SharedState {
     pub alarms: Arc<RwLock<Alarms>>,
     pub quotas: Arc<RwLock<PrefixQuotas>>,
     pub auth: Arc<SharedAuth>,
-    pub migration: Arc<RwLock<Migration>>,
 }
 
 impl SharedState {
-    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or migrate.
+    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or end etcd mode.
     /// Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`]. Source:
     /// etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub(crate) fn check_command_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
@@ -47,7 +45,7 @@ impl SharedState {
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &self.lessor.read())?,
             Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &self.lessor.read())?,
-            Command::Migration(_) | Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
+            Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
         }
@@ -97,6 +95,7 @@ impl SharedState {
     /// Loads the state from the backend.
     pub fn load(backend: Arc<Backend>) -> Result<Self, BackendError> {
         let disk = backend.state().durable.read()?;
+        refuse_unfinished_copy(disk.as_ref())?;
         let store = Arc::new(MvccStore::open(backend)?);
         Ok(Self {
             tree: Arc::new(Tree::load(Arc::clone(&store))?),
@@ -105,7 +104,6 @@ impl SharedState {
             alarms: Arc::new(RwLock::new(Alarms::load(disk.as_ref())?)),
             quotas: Arc::new(RwLock::new(PrefixQuotas::load(disk.as_ref())?)),
             auth: Arc::new(SharedAuth::new(AuthStore::load(disk.as_ref())?)),
-            migration: Arc::new(RwLock::new(Migration::load(disk.as_ref())?)),
             store,
         })
     }
@@ -113,12 +111,12 @@ impl SharedState {
     /// Replaces the state by a received snapshot. After an error the member must stop.
     pub(super) fn replace(&self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let disk = durable.read()?;
+        refuse_unfinished_copy(disk.as_ref())?;
         let lessor = Lessor::load(disk.as_ref())?;
         let members = Membership::load(disk.as_ref())?;
         let alarms = Alarms::load(disk.as_ref())?;
         let quotas = PrefixQuotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
-        let migration = Migration::load(disk.as_ref())?;
         let tree = Tree::load(Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(&durable))?))?))?;
         // Users are replaced before keys. A read that was permitted by the old users and finds the
         // new keys notices it when it checks the revision of users again.
@@ -132,12 +130,24 @@ impl SharedState {
         *self.members.write() = members;
         *self.alarms.write() = alarms;
         *self.quotas.write() = quotas;
-        *self.migration.write() = migration;
         Ok(())
     }
 
     /// Returns the generation that takes the changes.
     pub(super) fn generation(&self) -> Arc<Generation> {
         Arc::clone(&self.store.backend().state().active)
+    }
+}
+
+/// Earlier builds had the command `migrate live`. Until it had finished, its target lacked data.
+fn refuse_unfinished_copy(disk: &dyn DurableRead) -> Result<(), BackendError> {
+    #[derive(prost::Message)]
+    struct Progress {
+        #[prost(bool, tag = "3")]
+        is_finished: bool,
+    }
+    match disk.get(Table::Meta, meta::MIGRATION)?.map(<Progress as prost::Message>::decode) {
+        None | Some(Ok(Progress { is_finished: true })) => Ok(()),
+        Some(_) => Err(BackendError::UnfinishedCopy),
     }
 }

@@ -4,15 +4,19 @@
 //! old revision, missing permission. A user with the role root passes without a check of keys. For
 //! leases, root also passes with an old revision.
 
-use std::collections::BTreeSet;
+use std::{cell::OnceCell, collections::BTreeSet};
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request},
+};
 
 use super::{
     super::{lease::Lessor, refusal::AuthRefusal},
     AuthStore, ROOT, User,
     intervals::Intervals,
+    reversed::GrantTree,
 };
 use crate::key_range::KeyRange;
 
@@ -148,6 +152,26 @@ impl AuthStore {
         if revision == self.revision() { Ok(()) } else { Err(AuthRefusal::OldRevision) }
     }
 
+    /// Checks the reversed ranges of a permitted transaction as etcd does. `orders_ends` holds from etcd 3.7 on.
+    pub(crate) fn check_reversed_ranges(&self, author: &Author, txn: &TxnRequest, orders_ends: bool) -> Verdict {
+        let Permissions::Of(user) = self.permissions(author)? else { return Ok(()) };
+        let tree_of = |kind: Type| {
+            let held = user.roles().iter().filter_map(|role| self.role(role)).flat_map(|role| &role.key_permission);
+            let grants =
+                held.filter(|held| held.perm_type == kind as i32 || held.perm_type == Type::Readwrite as i32).map(|held| {
+                    let end = if held.range_end.is_empty() { [&held.key[..], &[0]].concat() } else { held.range_end.to_vec() };
+                    (held.key.to_vec(), Some(end).filter(|end| *end != [0]))
+                });
+            GrantTree::of(grants, orders_ends)
+        };
+        let trees = [OnceCell::new(), OnceCell::new()];
+        let is_permitted = all_ranges(txn, &|access, key, end| {
+            let kind = if access == Access::Read { Type::Read } else { Type::Write };
+            matches!(**end, [] | [0]) || key <= end || trees[access as usize].get_or_init(|| tree_of(kind)).finds(key, end)
+        });
+        if is_permitted { Ok(()) } else { Err(AuthRefusal::PermissionDenied) }
+    }
+
     fn check_lease(&self, access: Access, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
         self.check_authenticated(author)?;
         if !has_keys(lessor, lease) || self.check_root(author).is_ok() {
@@ -224,6 +248,20 @@ impl Permissions<'_> {
         let Some(lease) = lessor.get(lease) else { return Ok(()) };
         self.granted(access, |granted| granted.cover_keys(|from| lease.key_from(from)))
     }
+}
+
+/// Whether `holds` is true for the key and the end of each range that a transaction names.
+fn all_ranges(txn: &TxnRequest, holds: &dyn Fn(Access, &Bytes, &Bytes) -> bool) -> bool {
+    let of_op = |op: &RequestOp| match &op.request {
+        Some(Request::RequestRange(range)) => holds(Access::Read, &range.key, &range.range_end),
+        Some(Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv })) => {
+            holds(Access::Write, key, range_end) && (!prev_kv || holds(Access::Read, key, range_end))
+        }
+        Some(Request::RequestTxn(nested)) => all_ranges(nested, holds),
+        Some(Request::RequestPut(_)) | None => true,
+    };
+    txn.compare.iter().all(|compare| holds(Access::Read, &compare.key, &compare.range_end))
+        && txn.success.iter().chain(&txn.failure).all(of_op)
 }
 
 pub(crate) fn has_keys(lessor: &Lessor, lease: i64) -> bool {

@@ -58,8 +58,7 @@ impl Intervals {
     /// Whether the set contains every key of the range.
     ///
     /// For an empty range, whose end is not above its start, the set must contain the start. etcd
-    /// 3.7 denies some of these ranges, depending on the shape of its tree. The difference does not
-    /// matter, since the range has no keys.
+    /// 3.7 denies some of these ranges; see [`super::reversed`].
     pub(crate) fn cover(&self, range: &KeyRange) -> bool {
         let Interval { start, end } = Interval::of(range);
         let at = self.0.partition_point(|interval| interval.start <= start);

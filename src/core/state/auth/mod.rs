@@ -16,6 +16,7 @@
 mod access;
 mod change;
 mod intervals;
+mod reversed;
 mod rows;
 mod shared;
 mod store;

@@ -3,7 +3,6 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{RwLock, RwLockReadGuard};
-use quorate_proto::migration::Users;
 
 use super::{super::refusal::AuthRefusal, AuthCommand, AuthStore, Author};
 use quorate_storage::backend::Generation;
@@ -59,15 +58,6 @@ impl SharedAuth {
         }
         self.publish(&own);
         verdict
-    }
-
-    /// Replaces users and roles by those of another cluster. `false` if they are malformed; nothing
-    /// has changed then.
-    pub fn receive(&self, users: &Users, out: &Generation) -> bool {
-        let mut own = self.store.write();
-        let is_valid = own.receive(users, out);
-        self.publish(&own);
-        is_valid
     }
 
     fn publish(&self, store: &AuthStore) {

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, sync::OnceLock};
 
 use prost::Message;
-use quorate_proto::{
-    authpb::{self, Role, UserAddOptions, permission::Type},
-    migration::Users,
-};
+use quorate_proto::authpb::{self, Role, UserAddOptions, permission::Type};
 
 use super::{
     Tokens,
@@ -223,31 +220,6 @@ impl AuthStore {
         self.roles.remove(name);
         self.clear_granted(name);
         out.delete_small(Table::Role, &row_key(name));
-    }
-
-    /// Replaces users and roles. Users keep their tokens if their password stays the same.
-    pub(super) fn receive(&mut self, received: &Users, out: &Generation) -> bool {
-        let users: Option<Vec<User>> = received.users.iter().map(|user| User::decode(user)).collect();
-        let roles: Option<Vec<Role>> = received.roles.iter().map(|role| Role::decode(role.clone()).ok()).collect();
-        let (Some(users), Some(roles)) = (users, roles) else { return false };
-        for (name, before) in std::mem::take(&mut self.users) {
-            out.delete_small(Table::User, &row_key(&name));
-            if !users.iter().any(|user| user.name == name && user.stored.password == before.stored.password) {
-                self.tokens.delete_of_user(&name, out);
-            }
-        }
-        for name in std::mem::take(&mut self.roles).into_keys() {
-            out.delete_small(Table::Role, &row_key(&name));
-        }
-        users.into_iter().for_each(|user| self.set_user(user, out));
-        roles.into_iter().for_each(|role| self.set_role(role, out));
-        self.set_enabled(received.enabled, out);
-        if !received.enabled {
-            self.tokens.delete_all(out);
-        }
-        self.revision = received.revision.max(FIRST_REVISION);
-        out.put_small(Table::Meta, meta::AUTH_REVISION, &self.revision.to_le_bytes());
-        true
     }
 
     fn clear_granted(&mut self, role: &str) {

@@ -23,6 +23,8 @@ pub enum EtcdFileError {
     V2Keys(String),
     #[error("its v2 store, which lists the members, is missing or damaged; use another member")]
     V2Store,
+    #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]
+    OtherHash { found: u32, expected: u32 },
     #[error("revision {asked} is above the last one, {current}")]
     FutureRevision { asked: i64, current: i64 },
     #[error("revision {asked} is below the compact revision, {compact}")]

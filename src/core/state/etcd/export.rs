@@ -65,14 +65,9 @@ fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows) -
     write_rows(file, AUTH_USERS, &named(disk, Table::User, |value| Some(authpb::User::decode(value).ok()?.name.into()))?)?;
     write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
-    let current = StoredRevisions::read(disk)?.current;
     let mut has_names_of_records = false;
     for row in disk.scan(Table::Record, &[])? {
         let (key, value) = row?;
-        // During a live migration, there may be records that are not readable yet.
-        if Revision::from_record_key(key).is_some_and(|(revision, _)| revision.main > current) {
-            break;
-        }
         let record = unpack_record(disk, key, value)?;
         has_names_of_records |= key_in(&record).is_some_and(is_record);
         file.row(key, &record)?;

@@ -9,7 +9,6 @@ use prost::Message;
 use quorate_proto::{
     authpb,
     etcdserverpb::{AlarmMember, AlarmType},
-    migration::Users,
     mvccpb::KeyValue,
 };
 
@@ -310,20 +309,6 @@ fn auth_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
     Ok(found)
 }
 
-/// Returns the users and roles of a file.
-pub fn users(file: &Database<impl ReadAt>) -> Result<Users> {
-    let mut found = Users { revision: 1, ..Users::default() };
-    for (table, key, value) in auth_rows(file)? {
-        match table {
-            Table::User => found.users.push(value.into()),
-            Table::Role => found.roles.push(value.into()),
-            _ if key == meta::AUTH_ENABLED => found.enabled = true,
-            _ => found.revision = u64::from_le_bytes(value.try_into().expect("auth_rows has written a number")),
-        }
-    }
-    Ok(found)
-}
-
 fn alarm_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
     let mut found = Vec::new();
     let Some(mut rows) = file.bucket(ALARM)? else { return Ok(found) };
@@ -332,7 +317,8 @@ fn alarm_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
         let kind = match alarm.alarm() {
             AlarmType::Nospace => AlarmKind::NoSpace,
             AlarmType::Corrupt => AlarmKind::Corrupt,
-            AlarmType::None => return Err(damaged(ALARM, key, "the alarm has an unknown type")),
+            // Such an alarm has no effect in etcd.
+            AlarmType::None => continue,
         };
         found.push((Table::Alarm, alarm::row_key(kind, alarm.member_id).to_vec(), Vec::new()));
     }

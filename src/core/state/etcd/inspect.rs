@@ -6,11 +6,10 @@
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use prost::Message;
 
 use super::{
     super::mvcc::key_in,
-    buckets::{AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META},
+    buckets::{AUTH_ROLES, AUTH_USERS, KEY, LEASE, META},
     error::{EtcdFileError, Result, damaged},
     import::{compact_revision, parse_record},
 };
@@ -138,42 +137,15 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
     Ok(FileHash { hash, revision, compact_revision })
 }
 
-/// Calls `each` with the revision, key and value of all records in order, until it returns `false`.
-pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(Revision, &[u8], &[u8]) -> bool) -> Result<()> {
+/// Calls `each` with all encoded records in order, until it returns `false`.
+pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(&[u8]) -> bool) -> Result<()> {
     let mut rows = records(file)?;
-    while let Some((key, value)) = rows.next()? {
-        if !each(revision_of(key)?.0, key, value) {
+    while let Some((_, value)) = rows.next()? {
+        if !each(value) {
             break;
         }
     }
     Ok(())
-}
-
-/// Returns the granted time to live of each lease, in seconds, by lease id.
-pub fn leases(file: &Database<impl ReadAt>) -> Result<HashMap<i64, i64>> {
-    let mut leases = HashMap::new();
-    if let Some(mut rows) = file.bucket(LEASE)? {
-        while let Some((key, value)) = rows.next()? {
-            let lease = LeaseRow::decode(value).map_err(|_| damaged(LEASE, key, "its value is not a lease"))?;
-            leases.insert(lease.id, lease.granted_secs);
-        }
-    }
-    Ok(leases)
-}
-
-/// Returns the keys that have a lease, each with the id of the lease.
-pub fn attached_keys(file: &Database<impl ReadAt>) -> Result<HashMap<Bytes, i64>> {
-    let (mut rows, mut attached) = (records(file)?, HashMap::new());
-    while let Some((key, value)) = rows.next()? {
-        let (_, _, kv) = parse_record(key, Bytes::copy_from_slice(value))?;
-        if kv.lease == 0 {
-            attached.remove(&kv.key);
-        } else {
-            // The key is copied, because a slice would keep the whole record in memory.
-            attached.insert(Bytes::copy_from_slice(&kv.key), kv.lease);
-        }
-    }
-    Ok(attached)
 }
 
 /// Returns all rows of a small bucket, which need not exist.

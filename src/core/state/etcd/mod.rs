@@ -27,21 +27,24 @@
 
 mod buckets;
 mod cluster;
+mod entries;
 mod error;
 mod export;
 mod extensions;
 mod import;
 mod inspect;
+mod member;
 
 #[cfg(test)]
 mod tests;
 
 pub use cluster::{read_cluster, v2_store};
+pub use entries::{to_etcd_entry, to_log_entry};
 pub use error::EtcdFileError;
 pub use export::{ForNewCluster, copy, export, export_member};
 pub use extensions::Extensions;
-pub use import::{add_empty_record, compact_revision, import, records_hash, users};
+pub use import::{add_empty_record, compact_revision, import, records_hash};
 pub use inspect::{
-    FileHash, FileStatus, applied_index, attached_keys, check_version, for_each_record, hash_kv_of_file, is_unused, leases,
-    status_of_file,
+    FileHash, FileStatus, applied_index, check_version, for_each_record, hash_kv_of_file, is_unused, status_of_file,
 };
+pub use member::{begin_etcd_mode, import_member};

@@ -54,6 +54,11 @@ impl Member {
     pub fn from_json(json: &[u8]) -> Option<Self> {
         serde_json::from_slice::<MemberJson>(json).ok().map(Self::from)
     }
+
+    /// Like [`Self::from_json`], for a list of members.
+    pub fn list_from_json(json: &[u8]) -> Option<Vec<Self>> {
+        Some(serde_json::from_slice::<Vec<MemberJson>>(json).ok()?.into_iter().map(Self::from).collect())
+    }
 }
 
 /// The data of an entry that changes the membership.

@@ -185,6 +185,11 @@ impl Membership {
         self.downgrade().or(self.cluster_version.as_deref())
     }
 
+    /// Like [`Self::cluster_version`], but a downgrade counts only after the leader has set the version, as in etcd.
+    pub fn decided_version(&self) -> Option<&str> {
+        self.cluster_version.as_deref()
+    }
+
     /// The random id that distinguishes this cluster from others with the same members and flags.
     pub fn origin(&self) -> Option<u64> {
         self.origin

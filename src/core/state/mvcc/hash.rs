@@ -68,7 +68,16 @@ pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<K
 /// the compact revision does not count.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
     let has_keys = view.scan(&KeyRange::From(Bytes::new()))?.next_key()?.is_some();
-    let kept_at = if has_keys { view.upper().main } else { compact };
+    hash_records(view, compact, if has_keys { view.upper().main } else { compact })
+}
+
+/// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a store without keys.
+pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
+    hash_records(view, compact, view.upper().main)
+}
+
+/// Hashes all records above `compact`, and of the others those that are visible at `kept_at`.
+fn hash_records(view: &View, compact: i64, kept_at: i64) -> Result<u32> {
     // The versions to hash of the main revisions up to `kept_to`, in order.
     let (mut kept, mut kept_to) = (Vec::new().into_iter().peekable(), -1);
     let mut hash = crc32c::crc32c(BUCKET);

@@ -98,14 +98,6 @@ impl MvccStore {
         Ok(self.read_at(0, |view| view.count(&all, &mut { usize::MAX }))?.ok().map(|(keys, _)| keys))
     }
 
-    /// Raises the compact revision and then the current one, so that a reader that began below the
-    /// former notices it.
-    pub(super) fn publish_compacted(&self, main: i64, compact: i64) {
-        let _between = self.between.lock();
-        self.compact.store(compact, Ordering::SeqCst);
-        self.publish(main);
-    }
-
     /// Returns a view at `revision`, and the current revision. 0 and below mean the current
     /// revision.
     ///

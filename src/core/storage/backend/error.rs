@@ -28,6 +28,8 @@ pub enum BackendError {
     /// The state or a log entry belongs to a newer build.
     #[error("the cluster has format {found}, this program knows formats up to {known}; use a newer quorate")]
     NewerFormat { found: u32, known: u32 },
+    #[error("`quorate migrate live` has not finished in this cluster; finish it with the earlier build that began it")]
+    UnfinishedCopy,
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
     Missing(crate::revision::Revision),
@@ -39,7 +41,7 @@ impl BackendError {
         match self {
             Self::Damaged { .. } | Self::DamagedFile { .. } | Self::RowCount { .. } | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),
-            Self::Io { .. } | Self::DiskFull { .. } | Self::NewerFormat { .. } => false,
+            Self::Io { .. } | Self::DiskFull { .. } | Self::NewerFormat { .. } | Self::UnfinishedCopy => false,
         }
     }
 }

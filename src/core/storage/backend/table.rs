@@ -163,7 +163,7 @@ pub mod meta {
     pub const AUTH_ENABLED: &[u8] = b"auth_enabled";
     /// Revision of users and roles, little-endian u64; absent while it is 1.
     pub const AUTH_REVISION: &[u8] = b"auth_revision";
-    /// State of a live migration from another cluster; absent if there was none.
+    /// Left by `migrate live` of earlier builds.
     pub const MIGRATION: &[u8] = b"migration";
     /// Present while there are records above the current revision, which are not readable yet.
     pub const INCOMPLETE: &[u8] = b"incomplete";

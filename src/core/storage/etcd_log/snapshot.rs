@@ -14,10 +14,22 @@ pub fn file_name(LogPoint { index, term }: LogPoint) -> String {
 
 /// Returns the contents of a file.
 pub fn encode(applied: &AppliedState, v2_store: Vec<u8>) -> Vec<u8> {
+    let data = encode_message(applied, v2_store);
+    SnapshotFile { crc: crc32c::crc32c(&data), data }.encode_to_vec()
+}
+
+/// Returns a `raftpb.Snapshot`, as files and Raft messages contain it.
+pub fn encode_message(applied: &AppliedState, v2_store: Vec<u8>) -> Vec<u8> {
     let configuration = Some(ConfState::of(&applied.configuration));
     let metadata = Some(SnapshotMetadata { configuration, index: applied.index, term: applied.term });
-    let data = Snapshot { v2_store, metadata }.encode_to_vec();
-    SnapshotFile { crc: crc32c::crc32c(&data), data }.encode_to_vec()
+    Snapshot { v2_store, metadata }.encode_to_vec()
+}
+
+/// The reverse of [`encode_message`]. `None` if it is malformed.
+pub fn decode_message(message: &[u8]) -> Option<(AppliedState, Vec<u8>)> {
+    let Snapshot { v2_store, metadata } = Snapshot::decode(message).ok()?;
+    let SnapshotMetadata { configuration, index, term } = metadata?;
+    Some((AppliedState { index, term, configuration: configuration?.into_configuration() }, v2_store))
 }
 
 /// Returns the v2 store of a file, or `None` if the file is damaged.

@@ -58,4 +58,10 @@ impl ConfState {
     pub(super) fn of(configuration: &Configuration) -> Self {
         Self { voters: configuration.voters.clone(), learners: configuration.learners.clone(), auto_leave: Some(false) }
     }
+
+    pub(super) fn into_configuration(mut self) -> Configuration {
+        self.voters.sort_unstable();
+        self.learners.sort_unstable();
+        Configuration { voters: self.voters, learners: self.learners, ..Configuration::default() }
+    }
 }

@@ -11,6 +11,7 @@ use std::{
 use rand::{SeedableRng, rngs::StdRng};
 
 use super::recorder::Recorder;
+use crate::common::ServerCommand;
 
 /// The cluster's addresses and the progress of the run.
 pub struct RunContext {
@@ -22,6 +23,8 @@ pub struct RunContext {
     /// The members' ids, in the same order.
     pub ids: Vec<u64>,
     pub seed: u64,
+    /// Whether a member may run etcd, which promises less about watches and the order of keys.
+    pub has_etcd: bool,
     /// When the load was stopped.
     stopped: OnceLock<Instant>,
     /// The last revision of the run. It is set when the cluster is idle.
@@ -36,7 +39,12 @@ pub struct RunContext {
 
 impl RunContext {
     pub fn new(endpoints: Vec<String>, direct: Vec<String>, ids: Vec<u64>, seed: u64) -> Arc<Self> {
+        Self::with_etcd(ServerCommand::is_reference_server(), endpoints, direct, ids, seed)
+    }
+
+    pub fn with_etcd(has_etcd: bool, endpoints: Vec<String>, direct: Vec<String>, ids: Vec<u64>, seed: u64) -> Arc<Self> {
         Arc::new(Self {
+            has_etcd,
             recorder: Recorder::new(),
             endpoints,
             direct,

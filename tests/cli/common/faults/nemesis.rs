@@ -97,7 +97,7 @@ impl FaultInjector<'_> {
                 Fault::Stop(_) => {
                     // A member that has just started may not handle the signal yet. Real etcd
                     // always ends by the signal.
-                    let may_fail = was_full[i] || !member.is_ready() || ServerCommand::is_reference_server();
+                    let may_fail = was_full[i] || !member.is_ready() || !member.runs_quorate();
                     let status = member.terminate().await;
                     self.event_log.note(&format!("{} stopped with {status}", member.name));
                     if !status.success() && !may_fail {

@@ -7,6 +7,7 @@ use quorate_verify::{
     check::Quiet,
     history::{Answer, Call, History, LedgerRevision, Moment, Operation, Outcome},
 };
+use rand::Rng;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -50,6 +51,15 @@ pub struct RunConfig {
     pub porcupine: Option<PathBuf>,
     /// Whether to check that the checkers detect changes to the history.
     pub proves_checkers: bool,
+    pub mixed: Option<Mixed>,
+}
+
+/// A run whose members begin as etcd. Under load, members are swapped for the other program.
+pub struct Mixed {
+    pub etcd: ServerCommand,
+    /// The members to swap before the faults, and after them. Each then leads for a while.
+    pub before: Vec<usize>,
+    pub after: Vec<usize>,
 }
 
 impl RunConfig {
@@ -57,19 +67,19 @@ impl RunConfig {
     pub fn new(size: usize, classes: &'static [Class]) -> Self {
         let secs = env_number("QUORATE_TEST_FAULT_SECS").unwrap_or(FAULT_SECS);
         let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(rand::random);
-        Self { size, classes, secs, seed, porcupine: None, proves_checkers: false }
+        Self { size, classes, secs, seed, porcupine: None, proves_checkers: false, mixed: None }
     }
 }
 
 /// Short election timeouts cause many terms. Short logs force members that were away to receive a
 /// snapshot.
+const COMMON_FLAGS: [&str; 3] = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
+/// No fault may cause a false alarm of corruption.
+const OWN_FLAGS: [&str; 2] = ["--snapshot-catchup-entries=100", "--compact-hash-check-time=1s"];
+
 fn flags() -> Vec<&'static str> {
-    let mut flags = vec!["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
-    if !ServerCommand::is_reference_server() {
-        // No fault may cause a false alarm of corruption.
-        flags.extend(["--snapshot-catchup-entries=100", "--compact-hash-check-time=1s"]);
-    }
-    flags
+    let own = OWN_FLAGS.into_iter().filter(|_| !ServerCommand::is_reference_server());
+    COMMON_FLAGS.into_iter().chain(own).collect()
 }
 
 /// Runs a test. Panics with the seed, the faults and the findings if there are any.
@@ -78,12 +88,15 @@ pub async fn run(config: RunConfig) {
 }
 
 async fn run_all(config: RunConfig) {
-    let RunConfig { size, classes, secs, seed, porcupine, proves_checkers } = config;
+    let RunConfig { size, classes, secs, seed, porcupine, proves_checkers, mixed } = config;
     let is_full_disk = classes.contains(&Class::FullDisk);
 
     let mut network = Network::new(size).await;
-    let command = ServerCommand::under_test();
-    let mut cluster = Cluster::prepare_with_proxies(&command, size, &flags(), Some(network.peer_proxy_ports()));
+    let (command, flags) = match &mixed {
+        Some(mixed) => (mixed.etcd.clone(), COMMON_FLAGS.to_vec()),
+        None => (ServerCommand::under_test(), flags()),
+    };
+    let mut cluster = Cluster::prepare_with_proxies(&command, size, &flags, Some(network.peer_proxy_ports()));
     let disks = is_full_disk.then(|| mount_small_disks(&mut cluster));
     network.open(&cluster.members.iter().map(|member| (member.peer_port, member.client_port)).collect::<Vec<_>>());
     for (i, member) in cluster.members.iter_mut().enumerate() {
@@ -91,7 +104,8 @@ async fn run_all(config: RunConfig) {
         network.set_pid(i, Some(member.pid()));
     }
     cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
-    let context = RunContext::new(network.client_endpoints(), cluster.endpoints(), ids(&cluster).await, seed);
+    let has_etcd = mixed.is_some() || ServerCommand::is_reference_server();
+    let context = RunContext::with_etcd(has_etcd, network.client_endpoints(), cluster.endpoints(), ids(&cluster).await, seed);
 
     let event_log = EventLog::new(context.clone());
     event_log.note(&format!("QUORATE_TEST_FAULT_SEED={seed}, {size} members, {secs} s of {classes:?}"));
@@ -100,7 +114,13 @@ async fn run_all(config: RunConfig) {
     let mut findings = Vec::new();
     let injector = FaultInjector { context: &context, network: &network, event_log: &event_log, disks: disks.as_ref() };
     findings.extend(wait_for_load(&context).await.err());
+    if let Some(Mixed { etcd, before, .. }) = &mixed {
+        findings.extend(swap(&injector, &mut cluster, etcd, before).await.err());
+    }
     Box::pin(inject_faults(&injector, &mut cluster, classes, secs, &mut findings)).await;
+    if let Some(Mixed { etcd, after, .. }) = mixed.as_ref().filter(|_| findings.is_empty()) {
+        findings.extend(swap(&injector, &mut cluster, etcd, after).await.err());
+    }
 
     event_log.note("healed");
     let all: Vec<usize> = (0..size).collect();
@@ -117,6 +137,28 @@ async fn run_all(config: RunConfig) {
         save(disks, &mut cluster);
     }
     assert_no_findings(&mut cluster, &event_log, &history, &findings, seed);
+}
+
+/// Swaps members one at a time. Some are killed for that, and the others are stopped. The error is a finding.
+async fn swap(injector: &FaultInjector<'_>, cluster: &mut Cluster, etcd: &ServerCommand, order: &[usize]) -> Result<(), String> {
+    let mut random = injector.context.random(1003 + order.len() as u32);
+    for &i in order {
+        cluster.all_ready().await?;
+        let member = &mut cluster.members[i];
+        if random.random() {
+            member.kill();
+        } else {
+            member.terminate().await;
+        }
+        member.swap(etcd, &ServerCommand::under_test().and(&OWN_FLAGS));
+        injector.event_log.note(&format!("{} starts as {}", member.name, if member.runs_quorate() { "quorate" } else { "etcd" }));
+        injector.start(member, i);
+        member.ready().await?;
+        wait_for_load(injector.context).await?;
+        cluster.move_leader(i).await;
+        wait_for_load(injector.context).await?;
+    }
+    Ok(())
 }
 
 /// All client tasks of a run: load, watches and the observer.
@@ -175,7 +217,7 @@ impl RunClients {
         verdict::add_unrecorded_writes(&mut history);
         if findings.is_empty() {
             // Without a complete ledger the checkers cannot decide.
-            findings.extend(verdict::check(&history, quiet, event_log));
+            findings.extend(verdict::check(&history, quiet, context.has_etcd, event_log));
         }
         log_summary(&history, event_log);
         history

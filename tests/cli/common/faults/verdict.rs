@@ -13,7 +13,7 @@ use quorate_verify::{
 use tokio::time::timeout;
 
 use super::{context::RunContext, mutations, nemesis::EventLog, observer::extend};
-use crate::common::{Clients, DEADLINE, ServerCommand, StoreWatch};
+use crate::common::{Clients, DEADLINE, StoreWatch};
 
 /// All processes share one clock. The server counts lease time in ticks, and one tick may have
 /// begun.
@@ -93,11 +93,11 @@ pub fn undetected_mutations(history: &History) -> Vec<String> {
 }
 
 /// Runs all checkers on the history. An undecided check is a finding too.
-pub fn check(history: &History, quiet: Quiet, event_log: &EventLog) -> Vec<String> {
+pub fn check(history: &History, quiet: Quiet, has_etcd: bool, event_log: &EventLog) -> Vec<String> {
     let options = Options {
         clock_error_permille: CLOCK_ERROR_PERMILLE,
         quiet: Some(quiet),
-        headers_report_progress: !ServerCommand::is_reference_server(),
+        headers_report_progress: !has_etcd,
         ..Options::default()
     };
     let report = check_all(history, &options);

@@ -471,7 +471,7 @@ fn sweep_waits_for_the_hash_of_its_compaction() {
     world.apply([put(1, "k"), put(2, "k")]);
     let (flusher, signal) = world.flusher();
     let (hashes, jobs) = CompactHashes::new(Arc::clone(&world.sweep), signal);
-    hashes.add(&world.backend, 3, -1);
+    hashes.add(&world.backend, 3, -1, false);
     assert_eq!(world.sweep.slice(3), None);
     assert!(flusher.woken.is_empty());
     assert!(jobs.step().unwrap());
@@ -479,7 +479,7 @@ fn sweep_waits_for_the_hash_of_its_compaction() {
     assert!(!flusher.woken.is_empty(), "it begins at once");
     // Without a hash thread, the sweep does not wait.
     drop(jobs);
-    hashes.add(&world.backend, 4, 3);
+    hashes.add(&world.backend, 4, 3, false);
     assert_eq!(world.sweep.slice(4).unwrap().compact, 4);
 }
 

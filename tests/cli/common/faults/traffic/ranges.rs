@@ -12,7 +12,7 @@ use quorate_verify::history::Call;
 use rand::Rng;
 
 use super::requests::{compare, delete, get, list, put, then_delete, then_get, then_put, then_txn, txn};
-use crate::common::{ServerCommand, faults::client::Client};
+use crate::common::faults::client::Client;
 
 const DIRECTORY: &str = "range/";
 const KEYS: u32 = 20;
@@ -72,7 +72,7 @@ fn random_list(client: &mut Client) -> RangeRequest {
         3 => {
             request.sort_order = SortOrder::Descend as i32;
             // In real etcd the order of keys with the same revision is not defined.
-            request.sort_target = if ServerCommand::is_reference_server() { SortTarget::Key } else { SortTarget::Mod } as i32;
+            request.sort_target = if client.context.has_etcd { SortTarget::Key } else { SortTarget::Mod } as i32;
         }
         4 => request.min_mod_revision = (client.context.newest() - random.random_range(0..50)).max(1),
         _ => {}

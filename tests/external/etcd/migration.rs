@@ -1,8 +1,5 @@
 //! Data moves between a real etcd 3.5.1 and quorate, in both directions, and stays the same.
 
-mod failures;
-mod live;
-
 use std::path::PathBuf;
 
 use quorate_proto::{

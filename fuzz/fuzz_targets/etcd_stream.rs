@@ -1,0 +1,48 @@
+//! Decodes both streams of etcd's peer protocol, with the entries in their messages.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+use prost::Message as _;
+use quorate_core::parts::{StreamDecoder, StreamKind, message_type::APPEND};
+use quorate_fuzz::write_seeds;
+use quorate_proto::{
+    etcdserverpb::PutRequest,
+    peer::{Entry, Message},
+};
+use quorate_state::apply::{Command, Proposal};
+
+fuzz_target!(init: write_seeds("etcd_stream", &seeds(), check), |input: &[u8]| {
+    check(input);
+});
+
+/// Returns a stream of each kind. The fields of these messages have the same numbers in etcd.
+fn seeds() -> [Vec<u8>; 2] {
+    let framed = |bytes: Vec<u8>| [(bytes.len() as u64).to_be_bytes().to_vec(), bytes].concat();
+    let put = Command::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
+    let entry = Entry {
+        index: 4,
+        term: 2,
+        data: Proposal { id: 1, author: Default::default(), command: put }.encode(),
+        ..Entry::default()
+    };
+    let append =
+        Message { r#type: APPEND, from: 2, to: 1, term: 2, index: 3, entries: vec![entry.clone()], ..Message::default() };
+    let whole = framed(append.encode_to_vec());
+    let continued = [&1u64.to_be_bytes()[..], &framed(Entry { index: 5, ..entry }.encode_to_vec()), &4u64.to_be_bytes()].concat();
+    [[&[2][..], &whole, &[0, 1], &continued].concat(), whole]
+}
+
+/// Returns whether the input has a message.
+fn check(input: &[u8]) -> bool {
+    let found = [StreamKind::Message, StreamKind::Append].map(|kind| {
+        let decode = |size: usize| {
+            let mut decoder = StreamDecoder::new(kind, 2, 1);
+            input.chunks(size).map(|bytes| decoder.add(bytes)).collect::<Result<Vec<_>, _>>().map(|messages| messages.concat())
+        };
+        let messages = decode(usize::MAX);
+        assert_eq!(messages, decode(7));
+        messages.is_ok_and(|messages| !messages.is_empty())
+    });
+    found.contains(&true)
+}

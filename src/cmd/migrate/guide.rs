@@ -1,0 +1,151 @@
+//! `migrate check` and `migrate status`: guide the replacement of etcd, one member at a time.
+//!
+//! Both use the findings of `doctor` that matter for it, and add their own.
+
+use http::StatusCode;
+use quorate_core::limits::{OLDEST_ETCD_VERSION, SERVER_VERSION, is_supported_etcd};
+
+use crate::cmd::{
+    doctor::{self, Finding, Severity, Verdict},
+    support::{
+        client::{Client, fetch_page},
+        cluster::{
+            overview,
+            view::{MemberStatus, MemberView, View},
+        },
+        context::Context,
+        error::{CliError, Kind},
+        output::{self, Cell, row},
+    },
+};
+
+/// The checks of `doctor` that must pass before a member is stopped.
+const CHECKS: [&str; 7] = ["access", "member", "links", "lag", "hashes", "alarms", "space"];
+
+/// Examine a running etcd cluster before its members are replaced
+///
+/// Checks versions, v2 keys, alarms, space, hashes, and whether the cluster can spare a member. No data is changed. The exit code is 0
+/// without problems, 1 for warnings and 2 for critical findings.
+#[derive(Clone, Debug, clap::Args)]
+#[command(override_usage = "quorate migrate check [options]")]
+pub(crate) struct Check;
+
+/// Show what each member runs, whether their hashes agree, and the next safe step
+///
+/// The exit code is 0 if that step can be taken. Otherwise it is that of `quorate migrate check`.
+#[derive(Clone, Debug, clap::Args)]
+#[command(override_usage = "quorate migrate status [options]")]
+pub(crate) struct Status;
+
+impl Check {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        let output = context.output()?;
+        output.check_rows()?;
+        let (_, findings) = examine(context).await?;
+        doctor::print(&output, &findings)?;
+        doctor::outcome(&findings)
+    }
+}
+
+impl Status {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        let output = context.output()?;
+        output.check_rows()?;
+        let (mut view, findings) = examine(context).await?;
+        view.members.sort_by(|a, b| a.name.cmp(&b.name));
+        let hashes =
+            findings.iter().find(|finding| finding.check == "hashes").map_or("not checked", |found| &found.verdict.evidence);
+        let next = next_step(&view, &findings);
+        let rows = view.members.iter().map(|member| {
+            let mut row = row![
+                "name" => member.name.as_str(),
+                "id" => Cell::member(member.id),
+                "role" => view.role(member),
+                "runs" => member.status().map(MemberStatus::program),
+            ];
+            if output.has_layout() {
+                row.extend(row!["hashes" => hashes, "next_step" => next.as_str()]);
+            }
+            row
+        });
+        output.rows(&rows.collect::<Vec<_>>())?;
+        if !output.has_layout() {
+            output::line(&format!("\nHashes: {hashes}\nNext step: {next}"))?;
+        }
+        doctor::outcome(&findings)
+    }
+}
+
+async fn examine(context: &Context) -> Result<(View, Vec<Finding>), CliError> {
+    let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
+    let (view, mut findings) = doctor::examine(&context, true).await?;
+    findings.retain(|finding| CHECKS.contains(&finding.check));
+    for finding in findings.iter_mut().filter(|finding| finding.check == "hashes" && finding.verdict.severity == Severity::Note) {
+        finding.verdict.severity = Severity::Warning;
+    }
+    if etcd_members(&view).next().is_some() {
+        findings.push(spare(&view).of("quorum", None));
+    }
+    for (member, status) in etcd_members(&view) {
+        let remedy = format!(
+            "Quorate can be a member beside etcd {OLDEST_ETCD_VERSION} to {SERVER_VERSION}. Upgrade etcd, or stop all members."
+        );
+        let version = Verdict::ok(status.program()).critical_if(!is_supported_etcd(&status.version), &remedy);
+        findings.extend(
+            [("version", version), ("v2", v2_keys(&context, status).await?)]
+                .map(|(check, verdict)| verdict.of(check, Some(&member.name))),
+        );
+    }
+    Ok((view, findings))
+}
+
+fn etcd_members(view: &View) -> impl Iterator<Item = (&MemberView, &MemberStatus)> {
+    view.members.iter().filter_map(|member| Some((member, member.status().filter(|status| !status.is_quorate)?)))
+}
+
+/// Rates whether a quorum remains while a voter is stopped.
+fn spare(view: &View) -> Verdict {
+    let tally = view.tally();
+    Verdict::ok(tally.to_string())
+        .critical_if(
+            tally.voters > 1 && tally.healthy <= tally.quorum(),
+            "The cluster cannot spare a member. Repair or add one first, or stop all members and replace them together.",
+        )
+        .note_if(tally.voters == 1, "The cluster is unavailable while its only voter is replaced.")
+}
+
+/// Looks for keys in etcd's separate v2 store, which a member of Quorate does not keep.
+async fn v2_keys(context: &Context, status: &MemberStatus) -> Result<Verdict, CliError> {
+    let connector = Client::for_endpoint(&context.global, &status.endpoint)?
+        .connector(&status.endpoint)
+        .map_err(|error| CliError::new(Kind::General, error))?;
+    Ok(match fetch_page(&connector, "/v2/keys/", context.global.command_timeout).await {
+        Ok(page) => {
+            let root: serde_json::Value = serde_json::from_str(page.body()).unwrap_or_default();
+            let key = root["node"]["nodes"][0]["key"].as_str();
+            Verdict::ok(
+                key.map_or("the v2 API is on, without keys".to_owned(), |key| format!("the v2 store has keys, such as {key}")),
+            )
+            .critical_if(key.is_some(), "Copy them if you need them, delete them, and restart etcd without --enable-v2.")
+            .warning_if(true, "Restart etcd without --enable-v2. Keys that it accepts beside Quorate would be lost.")
+        }
+        Err(error) if error.downcast_ref() == Some(&StatusCode::NOT_FOUND) => Verdict::ok("the v2 API is off"),
+        Err(error) => {
+            Verdict::ok(format!("not checked: {error:#}")).warning_if(true, "Check that etcd runs without --enable-v2.")
+        }
+    })
+}
+
+fn next_step(view: &View, findings: &[Finding]) -> String {
+    let worst = findings.iter().max_by_key(|finding| finding.verdict.severity);
+    if let Some(Finding { member, verdict, .. }) = worst.filter(|finding| finding.verdict.severity > Severity::Note) {
+        let member = member.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
+        return format!("stop no member now ({member}{}). {}", verdict.evidence, verdict.remedy.as_deref().unwrap_or_default());
+    }
+    // The leader comes last, so that it changes only once.
+    match etcd_members(view).min_by_key(|(member, _)| view.leader() == Some(member.id)) {
+        Some((member, _)) => format!("stop etcd on {}, and start Quorate there with the same flags.", member.name),
+        None if overview::etcd_mode(view).is_some() => "run `quorate migrate finish` when you are sure to stay.".to_owned(),
+        None => "none. All members run Quorate, and the cluster is not in etcd mode.".to_owned(),
+    }
+}

@@ -1,0 +1,120 @@
+//! Requests to the peer port of a member that may run etcd.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{Method, Request, Response, StatusCode, Uri, header::SERVER, request};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
+use hyper_util::{
+    client::legacy::Client,
+    rt::{TokioExecutor, TokioTimer},
+};
+use quorate_proto::peer as wire;
+use quorate_state::membership::Member;
+use serde::Deserialize;
+use tokio::sync::Semaphore;
+use tonic::body::Body;
+
+use crate::{
+    peer::{dial::causes, limits::RECEIVE_BYTES_MAX},
+    security::tls::connect::Connector,
+};
+
+/// The header with the cluster's id in hexadecimal.
+pub(in crate::peer) const CLUSTER_ID: &str = "x-etcd-cluster-id";
+/// etcd closes a connection after 5 seconds without a byte.
+const IDLE_MAX: Duration = Duration::from_secs(3);
+/// Short requests to one member at a time. Each needs a connection; further ones wait.
+const REQUESTS_MAX: usize = 32;
+
+/// A client of one peer URL. It keeps its connections for later requests. Cheap to clone.
+#[derive(Clone)]
+pub(in crate::peer) struct HttpPeer {
+    client: Client<Connector, Body>,
+    uri: Uri,
+    turns: Arc<Semaphore>,
+}
+
+/// The page `/version` of etcd.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Versions {
+    #[serde(rename = "etcdserver")]
+    pub server: String,
+    #[serde(rename = "etcdcluster")]
+    pub cluster: String,
+}
+
+impl HttpPeer {
+    pub(in crate::peer) fn new(connector: Connector) -> Self {
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX).pool_max_idle_per_host(REQUESTS_MAX);
+        Self {
+            uri: connector.uri(),
+            client: builder.build(connector.with_http_1()),
+            turns: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        }
+    }
+
+    pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
+        let (scheme, host) = (self.uri.scheme_str().unwrap_or_default(), self.uri.authority().map_or("", |host| host.as_str()));
+        Request::builder().method(method).uri(format!("{scheme}://{host}{path}"))
+    }
+
+    /// Sends a request, and returns when the head of its response has arrived.
+    pub(super) async fn open(&self, request: request::Builder, body: Body) -> Result<Response<Incoming>, String> {
+        let request = request.body(body).map_err(|error| error.to_string())?;
+        self.client.request(request).await.map_err(|error| causes(&error))
+    }
+
+    /// Sends a short request, and reads its whole response.
+    pub(super) async fn call(&self, request: request::Builder, body: Vec<u8>) -> Result<Response<Bytes>, String> {
+        let _turn = self.turns.acquire().await.expect("the semaphore is never closed");
+        let (head, body) = self.open(request, full(body)).await?.into_parts();
+        let body = Limited::new(body, RECEIVE_BYTES_MAX).collect().await.map_err(|error| causes(&*error))?;
+        Ok(Response::from_parts(head, body.to_bytes()))
+    }
+
+    /// Returns the versions if etcd answers, and `None` if another program does.
+    pub(in crate::peer) async fn etcd_versions(&self) -> Result<Option<Versions>, String> {
+        let page = self.call(self.request(Method::GET, "/version"), Vec::new()).await?;
+        let is_etcd = page.status() == StatusCode::OK && !page.headers().contains_key(SERVER);
+        Ok(serde_json::from_slice(page.body()).ok().filter(|_| is_etcd))
+    }
+
+    /// Asks etcd for its cluster. It reports neither its term nor removed members.
+    pub(in crate::peer) async fn cluster(&self, versions: Versions) -> Result<wire::ClusterAnswer, String> {
+        let page = self.call(self.request(Method::GET, "/members"), Vec::new()).await?;
+        let members = Member::list_from_json(page.body()).zip(hex_header(page.headers(), CLUSTER_ID));
+        let (members, cluster_id) = members.ok_or_else(|| refusal(&page))?;
+        let members = members.into_iter().map(|Member { id, name, peer_urls, client_urls, is_learner }| wire::ClusterMember {
+            id,
+            name,
+            peer_urls,
+            client_urls,
+            is_learner,
+        });
+        let cluster_version = if versions.cluster == "not_decided" { String::new() } else { versions.cluster };
+        Ok(wire::ClusterAnswer {
+            cluster_id,
+            members: members.collect(),
+            cluster_version,
+            server_version: versions.server,
+            ..Default::default()
+        })
+    }
+}
+
+pub(super) fn full(bytes: impl Into<Bytes>) -> Body {
+    Body::new(http_body_util::Full::new(bytes.into()))
+}
+
+pub(super) fn hex_header(headers: &http::HeaderMap, name: &str) -> Option<u64> {
+    u64::from_str_radix(headers.get(name)?.to_str().ok()?, 16).ok()
+}
+
+/// Describes a response that reports no success.
+pub(super) fn refusal(response: &Response<Bytes>) -> String {
+    let text = String::from_utf8_lossy(&response.body()[..response.body().len().min(200)]);
+    format!("etcd answered {}: {}", response.status(), text.trim())
+}

@@ -1,0 +1,218 @@
+//! The link to a member that runs etcd.
+//!
+//! As between members of Quorate, each peer has a task for each route. It sends the messages of its
+//! queue, and reads one of etcd's two streams. etcd counts a peer as active only while both are open.
+
+use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{Method, StatusCode, header::CONTENT_TYPE, request};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use parking_lot::Mutex;
+use prost::Message;
+use quorate_proto::peer as wire;
+use tokio::{
+    sync::mpsc,
+    time::{sleep, timeout},
+};
+use tokio_stream::StreamExt;
+use tonic::body::Body;
+use tracing::{debug, info, warn};
+
+use super::{
+    client::{CLUSTER_ID, HttpPeer, refusal},
+    codec::{RaftMessage, StreamDecoder, StreamKind},
+};
+use crate::{
+    limits::is_supported_etcd,
+    peer::{
+        connectivity::Side,
+        dial::{DialError, causes},
+        inbound::{Inbound, LinkEvent},
+        limits::RETRY_PAUSE_UNREACHABLE,
+        link::{CONNECTED, Peer},
+        message_type::{APPEND, Route},
+        queue::Outgoing,
+    },
+    security::tls::connect::Connector,
+};
+
+/// A stream on which nothing moves for this long is given up. etcd writes to it three times as often.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// Batches of frames that may wait for a stream's connection. Further messages wait in the queue.
+const FRAMES_QUEUED_MAX: usize = 2;
+
+/// The streams over which a member of etcd reads this member's messages.
+#[derive(Default)]
+pub(in crate::peer) struct Streams([Mutex<Option<mpsc::Sender<Bytes>>>; 2]);
+
+impl Streams {
+    /// Returns the frames for a new stream. An earlier one of its kind ends.
+    pub(super) fn open(&self, kind: StreamKind) -> mpsc::Receiver<Bytes> {
+        let (frames, queued) = mpsc::channel(FRAMES_QUEUED_MAX);
+        *self.0[kind as usize].lock() = Some(frames);
+        queued
+    }
+
+    pub(in crate::peer) fn close(&self) {
+        self.0.iter().for_each(|stream| *stream.lock() = None);
+    }
+
+    fn get(&self, kind: StreamKind) -> Option<mpsc::Sender<Bytes>> {
+        self.0[kind as usize].lock().clone().filter(|frames| !frames.is_closed())
+    }
+
+    /// Writes frames to a stream, and ends it if it takes none.
+    async fn write(&self, kind: StreamKind, stream: &mpsc::Sender<Bytes>, frames: Bytes) -> Result<(), String> {
+        stream.send_timeout(frames, SILENCE_MAX).await.map_err(|error| {
+            self.0[kind as usize].lock().take_if(|current| current.same_channel(stream));
+            error.to_string()
+        })
+    }
+}
+
+/// Finds out what a peer runs, and notes it there. Returns a client if that is etcd.
+///
+/// # Errors
+/// No URL of the peer answers, or it runs an etcd of an unsupported version.
+pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, DialError> {
+    let (dialer, mut last) = (&peer.dialer, DialError::NoUrl);
+    for url in peer.urls() {
+        let connector = match Connector::new(&url, dialer.tls.as_ref()) {
+            Ok(connector) => connector.with_source(dialer.source_address).with_tcp_timeout(dialer.attempt_timeout / 4),
+            Err(refused) => {
+                last = refused.into();
+                continue;
+            }
+        };
+        let client = HttpPeer::new(connector);
+        last = match timeout(dialer.attempt_timeout, client.etcd_versions()).await {
+            Ok(Ok(Some(versions))) if !is_supported_etcd(&versions.server) => {
+                DialError::Refused { url, reason: format!("it runs etcd {}, but only 3.5 to 3.7 are supported", versions.server) }
+            }
+            Ok(Ok(versions)) => {
+                let client = versions.as_ref().map(|_| client);
+                peer.etcd.store(client.clone().map(Arc::new));
+                versions.into_iter().for_each(|versions| peer.version.store(Some(Arc::new(versions.server))));
+                return Ok(client);
+            }
+            Ok(Err(reason)) => DialError::Connect { url, reason },
+            Err(_) => DialError::TimedOut { url },
+        };
+    }
+    Err(last)
+}
+
+/// One route to a member of etcd.
+pub(in crate::peer) struct EtcdLink<'a> {
+    pub peer: &'a Peer,
+    pub client: &'a HttpPeer,
+    pub inbound: &'a dyn Inbound,
+}
+
+impl EtcdLink<'_> {
+    /// Exchanges messages until the peer is lost or etcd mode ends. Returns the reason.
+    pub(in crate::peer) async fn run(&self, route: Route, outgoing: Outgoing) -> String {
+        let Err(reason) = tokio::select! {
+            ended = self.receive(route) => ended,
+            ended = self.send(outgoing) => ended,
+        };
+        reason
+    }
+
+    /// Begins a request below `/raft`.
+    pub(super) fn request(&self, method: Method, path: &str) -> Result<request::Builder, String> {
+        let (ids, mode) = (self.peer.dialer.ids, self.inbound.etcd_mode().ok_or("etcd mode has ended")?);
+        let headers = [
+            ("x-server-from", format!("{:x}", ids.member_id)),
+            ("x-server-version", mode.version),
+            ("x-min-cluster-version", "3.0.0".to_owned()),
+            ("x-peerurls", self.peer.own_urls.join(",")),
+            ("x-raft-to", format!("{:x}", self.peer.id)),
+            (CLUSTER_ID, format!("{:x}", ids.cluster_id)),
+        ];
+        Ok(headers.into_iter().fold(self.client.request(method, path), |request, (name, value)| request.header(name, value)))
+    }
+
+    async fn receive(&self, route: Route) -> Result<Infallible, String> {
+        let (own, id) = (self.peer.dialer.ids.member_id, self.peer.id);
+        let kind = if route == Route::Control { StreamKind::Message } else { StreamKind::Append };
+        let (mut body, mut decoder) = (self.open(kind).await?, StreamDecoder::new(kind, id, own));
+        if self.peer.connectivity.link_up(route, Side::Own) {
+            info!(peer = %format_args!("{id:x}"), direction = "outbound", runs = "etcd", "{CONNECTED}");
+        }
+        loop {
+            let frame = timeout(SILENCE_MAX, Pin::new(&mut body).frame()).await.map_err(|_| "the peer stopped sending data")?;
+            let bytes = frame.ok_or("closed by the peer")?.map_err(|error| causes(&error))?.into_data().unwrap_or_default();
+            let messages = decoder.add(&bytes).inspect_err(|reason| {
+                self.inbound.link_event(id, LinkEvent::ReceiveFailed);
+                if self.peer.warnings.is_due("malformed") {
+                    warn!(peer = %format_args!("{id:x}"), reason, "ended a stream from a peer");
+                }
+            })?;
+            self.inbound.etcd_mode().ok_or("etcd mode has ended")?;
+            if !messages.is_empty() {
+                self.inbound.deliver(messages);
+            }
+        }
+    }
+
+    /// Opens a stream of the peer. One that is joining has none until it has applied the list of members.
+    async fn open(&self, kind: StreamKind) -> Result<Incoming, String> {
+        loop {
+            let request = self.request(Method::GET, &format!("{}{:x}", kind.path(), self.peer.dialer.ids.member_id))?;
+            let response =
+                timeout(SILENCE_MAX, self.client.open(request, Body::empty())).await.map_err(|_| "no answer in time")??;
+            match response.status() {
+                _ if response.headers().contains_key(http::header::SERVER) => return Err("it runs Quorate now".into()),
+                StatusCode::OK => return Ok(response.into_body()),
+                StatusCode::NOT_FOUND => sleep(RETRY_PAUSE_UNREACHABLE).await,
+                StatusCode::GONE => {
+                    self.inbound.removal_reported(self.peer.id, false);
+                    return Err("this member has been permanently removed from the cluster".into());
+                }
+                status => {
+                    if self.peer.warnings.is_due("refused") {
+                        warn!(peer = %format_args!("{:x}", self.peer.id), %status, "a peer refused the connection or has an unexpected identity");
+                    }
+                    return Err(format!("etcd answered {status}"));
+                }
+            }
+        }
+    }
+
+    async fn send(&self, mut outgoing: Outgoing) -> Result<Infallible, String> {
+        while let Some(batch) = outgoing.next().await {
+            if let Err(reason) = self.send_batch(batch).await {
+                debug!(peer = %format_args!("{:x}", self.peer.id), reason, "messages to a peer were lost");
+                self.inbound.unreachable(self.peer.id);
+            }
+        }
+        Err("the link was closed".into())
+    }
+
+    async fn send_batch(&self, batch: wire::Batch) -> Result<(), String> {
+        let messages = batch.messages.into_iter().map(RaftMessage::of).collect::<Option<Vec<_>>>();
+        let (appends, others): (Vec<_>, Vec<_>) =
+            messages.ok_or("etcd does not know an entry")?.into_iter().partition(|message| message.kind == APPEND);
+        for (kind, messages) in [(StreamKind::Message, others), (StreamKind::Append, appends)] {
+            match self.peer.streams.get(kind).filter(|_| !messages.is_empty()) {
+                Some(stream) => self.peer.streams.write(kind, &stream, kind.frames(&messages)).await?,
+                None => {
+                    for message in messages {
+                        self.post(message).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn post(&self, message: RaftMessage) -> Result<(), String> {
+        let request = self.request(Method::POST, "/raft")?.header(CONTENT_TYPE, "application/protobuf");
+        let response =
+            timeout(SILENCE_MAX, self.client.call(request, message.encode_to_vec())).await.map_err(|_| "no answer in time")??;
+        if response.status().is_success() { Ok(()) } else { Err(refusal(&response)) }
+    }
+}

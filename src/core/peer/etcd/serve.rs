@@ -1,0 +1,212 @@
+//! Answers the requests that members of etcd send to the peer port. Without etcd mode there are none.
+//!
+//! etcd takes the statuses 403 and 410 for its removal from the cluster, and 404 on a lease for its end.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use http::{Method, Request, Response, StatusCode, request::Parts};
+use http_body::Frame;
+use http_body_util::{BodyExt, Limited, StreamBody};
+use prost::Message;
+use quorate_proto::{
+    etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader},
+    peer::PromoteVerdict,
+};
+use tokio::{sync::watch, time::timeout};
+use tonic::{Code, Status, body::Body};
+
+use super::{
+    calls::{HashResponse, PROMOTE_REFUSALS, Revision, TimeToLiveRequest, TimeToLiveResponse},
+    client::{CLUSTER_ID, full, hex_header},
+    codec::{RaftMessage, StreamKind},
+    snapshot,
+};
+use crate::{
+    clock,
+    peer::{
+        calls::HashScope,
+        inbound::{EtcdMode, Inbound},
+        introduction::Ids,
+        keep_alive::LongRequests,
+        limits::RECEIVE_BYTES_MAX,
+        outbox::Outbox,
+        pages::members_page,
+    },
+};
+
+/// A stream without messages sends a sign of life after this time. etcd gives it up after 5 seconds.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(1500);
+
+/// The status and the text of a refused request.
+pub(super) type Refusal = (StatusCode, String);
+
+/// The paths of the peer port that only etcd uses.
+#[derive(Clone)]
+pub(in crate::peer) struct EtcdService {
+    pub ids: Ids,
+    pub inbound: Arc<dyn Inbound>,
+    pub outbox: Option<Arc<Outbox>>,
+    pub stopping: watch::Receiver<bool>,
+}
+
+impl EtcdService {
+    pub(in crate::peer) async fn answer(self, request: Request<Body>, mode: EtcdMode) -> Response<Body> {
+        let (head, body) = request.into_parts();
+        let answered = self.route(&head, body, &mode).await;
+        let (status, body) = answered.unwrap_or_else(|(status, text)| (status, full(text + "\n")));
+        let response = Response::builder().status(status).header(CLUSTER_ID, format!("{:x}", self.ids.cluster_id));
+        response.header("x-server-version", mode.version).body(body).unwrap_or_default()
+    }
+
+    async fn route(&self, head: &Parts, body: Body, mode: &EtcdMode) -> Result<(StatusCode, Body), Refusal> {
+        let path = head.uri.path();
+        let ok = |body: Vec<u8>| Ok((StatusCode::OK, full(body)));
+        if head.headers.contains_key(CLUSTER_ID) && hex_header(&head.headers, CLUSTER_ID) != Some(self.ids.cluster_id) {
+            return Err((StatusCode::PRECONDITION_FAILED, "cluster ID mismatch".into()));
+        }
+        match (&head.method, path) {
+            (&Method::POST, "/raft") => {
+                self.admit(head, StatusCode::FORBIDDEN)?;
+                let message = RaftMessage::read(&read(body).await?)
+                    .and_then(|message| message.received_by(self.ids.member_id))
+                    .map_err(bad_request)?;
+                self.inbound.deliver(vec![message]);
+                Ok((StatusCode::NO_CONTENT, Body::empty()))
+            }
+            (&Method::POST, "/raft/snapshot") => {
+                let (from, _busy) =
+                    (self.admit(head, StatusCode::FORBIDDEN)?, head.extensions.get::<LongRequests>().map(LongRequests::begin));
+                snapshot::receive(&self.inbound, (from, self.ids.member_id), body)
+                    .await
+                    .map(|()| (StatusCode::NO_CONTENT, Body::empty()))
+            }
+            (&Method::GET, "/raft/probing") => {
+                let now = jiff::Timestamp::try_from(clock::wall_time()).unwrap_or_default();
+                ok(format!(r#"{{"OK":true,"Now":"{now}"}}"#).into())
+            }
+            (&Method::GET, "/downgrade/enabled") => ok(mode.is_downgrading.to_string().into()),
+            (&Method::POST, "/leases") => ok(self.renew(decode(body).await?).await?.encode_to_vec()),
+            (&Method::POST, "/leases/internal") => ok(self.time_to_live(decode(body).await?).await?.encode_to_vec()),
+            (&Method::GET, "/members/hashkv") => {
+                let _busy = head.extensions.get::<LongRequests>().map(LongRequests::begin);
+                let Revision { revision } = serde_json::from_slice(&read(body).await?).map_err(bad_request)?;
+                ok(serde_json::to_vec(&self.hash(revision).await?).expect("numbers are JSON"))
+            }
+            (&Method::POST, _) if let Some(id) = path.strip_prefix("/members/promote/") => {
+                self.promote(id.parse().map_err(bad_request)?).await?;
+                ok(members_page(&self.inbound.cluster(0).members).into())
+            }
+            (&Method::GET, _) if let Some(kind) = StreamKind::ALL.into_iter().find(|kind| path.starts_with(kind.path())) => {
+                Ok((StatusCode::OK, self.stream(head, kind)?))
+            }
+            _ => Err((StatusCode::NOT_FOUND, "404 page not found".into())),
+        }
+    }
+
+    /// Checks a request below `/raft`, and returns its sender. A removed one gets the status `if_removed`.
+    fn admit(&self, head: &Parts, if_removed: StatusCode) -> Result<u64, Refusal> {
+        let from = hex_header(&head.headers, "x-server-from").filter(|_| head.headers.contains_key(CLUSTER_ID));
+        let from = from.ok_or_else(|| bad_request("the request names no sender or no cluster"))?;
+        if self.inbound.is_removed(from) {
+            return Err((if_removed, "the member has been permanently removed from the cluster".into()));
+        }
+        if let Some(outbox) = &self.outbox {
+            // This member may not have applied yet that the sender was added.
+            if let Some(urls) = head.headers.get("x-peerurls").and_then(|urls| urls.to_str().ok()) {
+                outbox.add_caller(from, urls.split(',').map(str::to_owned).collect());
+            }
+            outbox.retry_now(from);
+        }
+        Ok(from)
+    }
+
+    /// Opens a stream over which the caller reads this member's messages.
+    fn stream(&self, head: &Parts, kind: StreamKind) -> Result<Body, Refusal> {
+        let from = self.admit(head, StatusCode::GONE)?;
+        if hex_header(&head.headers, "x-raft-to") != Some(self.ids.member_id) {
+            return Err((StatusCode::PRECONDITION_FAILED, "to field mismatch".into()));
+        }
+        let peer = self.outbox.as_ref().and_then(|outbox| outbox.peer(from));
+        let frames = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?.streams.open(kind);
+        let busy = head.extensions.get::<LongRequests>().map(LongRequests::begin);
+        let frames = stream::unfold((frames, self.clone(), busy), move |(mut frames, mut service, busy)| async move {
+            let next = tokio::select! {
+                // Messages that are queued, such as those that hand leadership over, are still sent.
+                biased;
+                next = timeout(KEEP_ALIVE_INTERVAL, frames.recv()) => next,
+                _ = service.stopping.wait_for(|stopping| *stopping) => return None,
+            };
+            let next = next.unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
+            Some((next, (frames, service, busy)))
+        });
+        let frames = stream::iter([kind.keep_alive()]).chain(frames);
+        Ok(Body::new(StreamBody::new(frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))))))
+    }
+
+    async fn renew(&self, LeaseKeepAliveRequest { id }: LeaseKeepAliveRequest) -> Result<LeaseKeepAliveResponse, Refusal> {
+        match self.inbound.lease_keep_alive(vec![id]).await.map_err(failure)?[..] {
+            [ttl] if ttl > 0 => Ok(LeaseKeepAliveResponse { header: None, id, ttl }),
+            _ => Err(unknown_lease()),
+        }
+    }
+
+    async fn time_to_live(&self, TimeToLiveRequest { request }: TimeToLiveRequest) -> Result<TimeToLiveResponse, Refusal> {
+        let found = self.inbound.lease_time_to_live(request.id, request.keys).await.map_err(failure)?;
+        if found.ttl_secs < 0 && found.granted_ttl_secs == 0 {
+            return Err(unknown_lease());
+        }
+        // The caller fills the header in, and needs it for that.
+        let (header, id, ttl, granted_ttl) =
+            (Some(ResponseHeader::default()), request.id, found.ttl_secs, found.granted_ttl_secs);
+        Ok(TimeToLiveResponse { response: LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys: found.keys } })
+    }
+
+    async fn promote(&self, id: u64) -> Result<(), Refusal> {
+        let verdict: PromoteVerdict = self.inbound.promote_member(id).await.map_err(failure)?;
+        PROMOTE_REFUSALS
+            .iter()
+            .find(|(known, ..)| *known == verdict)
+            .map_or(Ok(()), |(_, status, text)| Err((*status, (*text).into())))
+    }
+
+    /// Returns the hash that was made for a compaction at this revision, or else that of the history.
+    async fn hash(&self, revision: i64) -> Result<HashResponse, Refusal> {
+        let found = match self.inbound.hash(HashScope::Compaction(revision)).await {
+            // etcd would compare only a hash of all data.
+            Ok(found) if found.compact_revision < -1 => Err(Status::failed_precondition("compacted")),
+            Err(status) if status.code() == Code::FailedPrecondition => self.inbound.hash(HashScope::History(revision)).await,
+            found => found,
+        };
+        let found = found.map_err(|status| match status.message() {
+            text if text.contains("future") => bad_request("mvcc: required revision is a future revision"),
+            text if text.contains("compacted") => bad_request("mvcc: required revision has been compacted"),
+            _ => failure(status),
+        })?;
+        // etcd raises an alarm if the revision in the header is above its own. That of its request never is.
+        let (hash, compact_revision) = (found.hash, found.compact_revision);
+        Ok(HashResponse { header: Revision { revision }, hash, compact_revision, hash_revision: revision })
+    }
+}
+
+async fn read(body: Body) -> Result<Bytes, Refusal> {
+    Ok(Limited::new(body, RECEIVE_BYTES_MAX).collect().await.map_err(bad_request)?.to_bytes())
+}
+
+async fn decode<M: Message + Default>(body: Body) -> Result<M, Refusal> {
+    M::decode(read(body).await?).map_err(bad_request)
+}
+
+pub(super) fn bad_request(reason: impl ToString) -> Refusal {
+    (StatusCode::BAD_REQUEST, reason.to_string())
+}
+
+fn unknown_lease() -> Refusal {
+    (StatusCode::NOT_FOUND, "lease not found".into())
+}
+
+/// etcd tries again after this status, also with another leader.
+fn failure(status: Status) -> Refusal {
+    (StatusCode::INTERNAL_SERVER_ERROR, status.message().to_owned())
+}
