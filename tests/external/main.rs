@@ -38,6 +38,7 @@ mod conformance {
     mod normal;
     mod watching;
 }
+mod costs;
 mod etcd;
 mod faults;
 mod image;

@@ -1,0 +1,66 @@
+//! Counts the instructions and allocations of a request with Valgrind, so that the server stays fast.
+//!
+//! Unlike times, these do not depend on the machine's load. They are those of the debug build, in the
+//! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out, because
+//! its work depends on the time.
+
+use std::fs;
+
+use crate::{
+    common::{Cluster, ServerCommand, shell::run},
+    programs::valgrind,
+};
+
+/// The loads, each with its instructions and allocations per request. If a change needs more for a good
+/// reason, or needs fewer, commit the new values.
+const COSTS: [(&str, [f64; 2]); 4] = [
+    ("range --key-space-size 1000", [518_700.0, 53.2]),
+    ("put --val-size 256", [520_900.0, 77.6]),
+    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", [761_900.0, 139.0]),
+    ("lease --ttl 3600", [571_800.0, 94.1]),
+];
+const TOLERANCE: f64 = 0.05;
+const REQUESTS: u32 = 400;
+const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::batch"];
+
+#[tokio::test]
+async fn requests_cost_what_is_committed() {
+    const { assert!(cfg!(debug_assertions), "the values are those of the debug build") };
+    assert_eq!(std::env::consts::ARCH, "x86_64", "the values are those of x86-64; leave this test out with --skip costs");
+    // After a restart, all keys are read from the disk.
+    let mut cluster = Cluster::start_with(&ServerCommand::under_test(), 1, &[]).await;
+    run(&cluster, "quorate bench load --total 1000 --val-size 256 --clients 100 --endpoints $ETCDCTL_ENDPOINTS").await;
+    cluster.members[0].terminate().await;
+    let counts = cluster.dir().join("counts");
+    // Valgrind has less address space than the server would reserve for its file.
+    let mut words = ["sh", "-c", "ulimit -v 30000000; exec \"$@\"", "sh"].map(String::from).to_vec();
+    words.extend([valgrind().await.display().to_string(), format!("--callgrind-out-file={}", counts.display())]);
+    // A benchmark reads the metrics before and after its requests.
+    words.extend(["--tool=callgrind", "--compress-strings=no", "--dump-before=*::Metrics::render"].map(String::from));
+    words.extend(MEASURED_FUNCTIONS.map(|function| format!("--toggle-collect={function}")));
+    cluster.members[0].wrap_command(words);
+    cluster.members[0].restart().await;
+
+    let mut found = Vec::new();
+    for (number, (load, _)) in (1..).zip(COSTS) {
+        run(
+            &cluster,
+            &format!("quorate bench {load} --total {REQUESTS} --timeout 1m --dial-timeout 1m --endpoints $ETCDCTL_ENDPOINTS"),
+        )
+        .await;
+        let dump = fs::read_to_string(counts.with_extension((2 * number).to_string())).unwrap();
+        found.push((load, totals(&dump).map(|total| (total / f64::from(REQUESTS) * 10.0).round() / 10.0)));
+    }
+    let is_near = |(now, committed): (&f64, f64)| (now / committed - 1.0).abs() <= TOLERANCE;
+    assert!(found.iter().zip(COSTS).all(|((_, now), (_, committed))| now.iter().zip(committed).all(is_near)), "now: {found:?}");
+}
+
+/// Returns the instructions and the allocations in a dump of Callgrind.
+fn totals(dump: &str) -> [f64; 2] {
+    let number = |line: &str, label| line.strip_prefix(label)?.split(' ').next()?.parse::<f64>().ok();
+    let instructions = dump.lines().find_map(|line| number(line, "totals: ")).unwrap();
+    let calls = dump.lines().zip(dump.lines().skip(1));
+    let allocations = calls
+        .filter(|(callee, _)| matches!(*callee, "cfn=mi_malloc_aligned" | "cfn=mi_zalloc_aligned" | "cfn=mi_realloc_aligned"));
+    [instructions, allocations.filter_map(|(_, line)| number(line, "calls=")).sum()]
+}
