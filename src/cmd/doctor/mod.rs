@@ -65,7 +65,7 @@ pub(super) async fn examine(context: &Context, with_hashes: bool) -> Result<(Vie
     let mut collector = StatusCollector::new(context)?;
     Ok(match settled_view(&mut collector).await {
         Ok(mut view) => {
-            let members = measure(context, &view, with_hashes).await?;
+            let members = measure_members(context, &view, with_hashes).await?;
             if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
                 add_new_failures(&mut view, &settled_view(&mut collector).await);
             }
@@ -88,7 +88,7 @@ pub(super) fn outcome(findings: &[Finding]) -> Result<(), CliError> {
     }
 }
 
-async fn measure(context: &Context, view: &View, with_hashes: bool) -> Result<Vec<Facts>, CliError> {
+async fn measure_members(context: &Context, view: &View, with_hashes: bool) -> Result<Vec<Facts>, CliError> {
     let mut reachable = Vec::new();
     for member in &view.members {
         if let Some(status) = member.status() {
