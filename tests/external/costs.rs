@@ -1,6 +1,6 @@
 //! Counts the instructions and allocations of a request with Valgrind, so that the server stays fast.
 //!
-//! Unlike times, these do not depend on the machine's load. They are those of the debug build, in the
+//! Unlike times, these hardly vary. They are those of the debug build, in the
 //! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out, because
 //! its work depends on the time.
 
@@ -24,9 +24,10 @@ const REQUESTS: u32 = 400;
 const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::batch"];
 
 #[tokio::test]
+#[ignore = "Valgrind needs the cores to itself; `.ci/run` runs it alone"]
 async fn requests_cost_what_is_committed() {
     const { assert!(cfg!(debug_assertions), "the values are those of the debug build") };
-    assert_eq!(std::env::consts::ARCH, "x86_64", "the values are those of x86-64; leave this test out with --skip costs");
+    assert_eq!(std::env::consts::ARCH, "x86_64", "the values are those of x86-64");
     // After a restart, all keys are read from the disk.
     let mut cluster = Cluster::start_with(&ServerCommand::under_test(), 1, &[]).await;
     run(&cluster, "quorate bench load --total 1000 --val-size 256 --clients 100 --endpoints $ETCDCTL_ENDPOINTS").await;
