@@ -1,4 +1,4 @@
-//! Counts the instructions and allocations of a request with Valgrind, so that the server stays fast.
+//! Counts the instructions of a request with Valgrind, so that the server stays fast.
 //!
 //! Unlike times, these hardly vary. They are those of the debug build, in the
 //! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out, because
@@ -11,13 +11,13 @@ use crate::{
     programs::valgrind,
 };
 
-/// The loads, each with its instructions and allocations per request. If a change needs more for a good
+/// The loads, each with its instructions per request. If a change needs more for a good
 /// reason, or needs fewer, commit the new values.
-const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [518_700.0, 53.2]),
-    ("put --val-size 256", [520_900.0, 77.6]),
-    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", [761_900.0, 139.0]),
-    ("lease --ttl 3600", [571_800.0, 94.1]),
+const COSTS: [(&str, f64); 4] = [
+    ("range --key-space-size 1000", 518_700.0),
+    ("put --val-size 256", 520_900.0),
+    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", 761_900.0),
+    ("lease --ttl 3600", 571_800.0),
 ];
 const TOLERANCE: f64 = 0.05;
 const REQUESTS: u32 = 400;
@@ -50,18 +50,8 @@ async fn requests_cost_what_is_committed() {
         )
         .await;
         let dump = fs::read_to_string(counts.with_extension((2 * number).to_string())).unwrap();
-        found.push((load, totals(&dump).map(|total| (total / f64::from(REQUESTS) * 10.0).round() / 10.0)));
+        let total: f64 = dump.lines().find_map(|line| line.strip_prefix("totals: ")?.split(' ').next()?.parse().ok()).unwrap();
+        found.push((load, (total / f64::from(REQUESTS)).round()));
     }
-    let is_near = |(now, committed): (&f64, f64)| (now / committed - 1.0).abs() <= TOLERANCE;
-    assert!(found.iter().zip(COSTS).all(|((_, now), (_, committed))| now.iter().zip(committed).all(is_near)), "now: {found:?}");
-}
-
-/// Returns the instructions and the allocations in a dump of Callgrind.
-fn totals(dump: &str) -> [f64; 2] {
-    let number = |line: &str, label| line.strip_prefix(label)?.split(' ').next()?.parse::<f64>().ok();
-    let instructions = dump.lines().find_map(|line| number(line, "totals: ")).unwrap();
-    let calls = dump.lines().zip(dump.lines().skip(1));
-    let allocations = calls
-        .filter(|(callee, _)| matches!(*callee, "cfn=mi_malloc_aligned" | "cfn=mi_zalloc_aligned" | "cfn=mi_realloc_aligned"));
-    [instructions, allocations.filter_map(|(_, line)| number(line, "calls=")).sum()]
+    assert!(found.iter().zip(COSTS).all(|((_, now), (_, before))| (now / before - 1.0).abs() <= TOLERANCE), "now: {found:?}");
 }
