@@ -79,18 +79,17 @@ pub fn read(file: &[u8]) -> bbolt::Result<Contents> {
 pub fn import(bytes: &[u8]) -> bool {
     let Ok(file) = Database::open(bytes) else { return false };
     // These may refuse the file, but must not panic.
-    _ = (etcd::check_version(&file), etcd::position_of_file(&file), etcd::status_of_file(&file));
-    _ = (etcd::users(&file), etcd::leases(&file), etcd::attached_keys(&file));
+    _ = (etcd::check_version(&file), etcd::applied_index(&file), etcd::status_of_file(&file));
     let file_hash = etcd::hash_kv_of_file(&file, 0);
 
     let store = Arc::new(MemoryStore::default());
-    let Ok(revision) = etcd::import(&file, &*store, &mut |_| {}) else { return false };
+    let Ok(hash) = etcd::import(&file, &*store, &mut |_| {}) else { return false };
     let disk = store.read().unwrap();
     let exported = written(|file| etcd::export(&*disk, file)).expect("an imported state can be exported");
     assert_eq!(records(&Database::open(&*exported).unwrap()), records(&file), "the export has the imported records");
 
     let state = SharedState::load(Arc::new(Backend::open(store).unwrap())).expect("an imported state can be loaded");
-    assert_eq!(state.store.current_revision(), revision);
+    assert_eq!(etcd::records_hash(&*disk).unwrap(), hash);
     if let Ok(expected) = file_hash {
         assert_eq!(hash_kv(&state.store, 0).unwrap().unwrap().hash, expected.hash, "the state has the hash of the file");
     }
@@ -104,11 +103,6 @@ fn written<E: From<io::Error>>(fill: impl Fn(&mut dyn Buckets) -> Result<(), E>)
 }
 
 fn records(file: &Database<&[u8]>) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let mut records = Vec::new();
-    etcd::for_each_record(file, |_, key, value| {
-        records.push((key.into(), value.into()));
-        true
-    })
-    .expect("the import has read these records");
-    records
+    let mut rows = file.bucket(b"key").expect("the import has read these records").expect("the import needs this bucket");
+    std::iter::from_fn(|| rows.next().unwrap().map(|(key, value)| (key.into(), value.into()))).collect()
 }
