@@ -22,25 +22,26 @@ pub struct Image {
 }
 
 impl Image {
-    /// Reads a directory.
+    /// Reads a directory. It begins again if the log's thread purges a file meanwhile.
     pub fn read(root: &Path) -> Self {
         let mut image = Self::default();
-        image.add(root, "");
-        image
+        if image.add(root, "") { image } else { Self::read(root) }
     }
 
-    fn add(&mut self, path: &Path, relative: &str) {
+    /// Returns whether all listed files were still there.
+    fn add(&mut self, path: &Path, relative: &str) -> bool {
         let mut entries: Vec<_> = std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()).collect();
         entries.sort();
-        for entry in entries {
+        entries.into_iter().all(|entry| {
             let name = join(relative, entry.file_name().unwrap().to_str().unwrap());
             if entry.is_dir() {
                 self.dirs.push(name.clone());
-                self.add(&entry, &name);
-            } else {
-                self.files.insert(name, Arc::new(std::fs::read(&entry).unwrap()));
+                return self.add(&entry, &name);
             }
-        }
+            let read = std::fs::read(&entry);
+            let was_purged = read.is_err() && !entry.is_symlink() && !entry.exists();
+            !was_purged && self.files.insert(name, Arc::new(read.unwrap())).is_none()
+        })
     }
 
     /// Writes the image into an empty directory.
