@@ -94,3 +94,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.file }} of {{ $labels.instance }} expires within 7 days."
+
+  # The job of `quorate backup run` has "backup" in its name, and not "quorate".
+  - name: quorate-backup
+    rules:
+      # The age of the newest uploaded moment is never below that of the last upload.
+      - alert: QuorateBackupIsOld
+        expr: time() - quorate_backup_last_moment_timestamp_seconds > 120
+          or up{job=~".*backup.*"} == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has uploaded no recent changes for 5 minutes."
+
+      - alert: QuorateBackupHasNoSnapshot
+        expr: time() - quorate_backup_last_snapshot_timestamp_seconds > 86400
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has uploaded no snapshot since its history began, or for a day."

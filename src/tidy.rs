@@ -49,7 +49,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The folders of the crates in `src`. A folder comes before the one that contains it.
-const CRATES: &[&str] = &["src/core/raft/", "src/core/storage/", "src/core/state/", "src/core/", "src/"];
+const CRATES: &[&str] = &["src/core/backup/", "src/core/raft/", "src/core/storage/", "src/core/state/", "src/core/", "src/"];
 
 /// Prefixes of files without clock, randomness, threads, network and files: equal inputs give equal
 /// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
@@ -83,7 +83,12 @@ const IMPURE_PATHS: &[&str] = &[
 /// A library or module, and the prefixes of the files in `src` that may name it.
 const USERS: &[(&str, &[&str])] = &[
     ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/error.rs"]),
-    ("zstd", &["src/core/storage/backend/compression.rs", "src/core/storage/backend/dictionaries.rs"]),
+    (
+        "zstd",
+        &["src/core/storage/backend/compression.rs", "src/core/storage/backend/dictionaries.rs", "src/core/backup/segment.rs"],
+    ),
+    ("object_store", &["src/core/backup/store.rs"]),
+    ("age", &["src/core/backup/encryption.rs"]),
     ("raft_engine", &["src/core/storage/wal/"]),
     ("quorate_core::parts", &[]),
     ("rustls", &["src/core/security/tls/"]),
@@ -356,6 +361,7 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
     let mut open = [
         "src/cmd/mod.rs",
         "src/core/lib.rs",
+        "src/core/backup/lib.rs",
         "src/core/raft/lib.rs",
         "src/core/state/lib.rs",
         "src/core/storage/lib.rs",

@@ -23,6 +23,7 @@
 
 mod alarm;
 mod auth;
+mod backup;
 mod bench;
 mod benchmark;
 mod cas;
@@ -141,6 +142,8 @@ enum Verb {
     Quota(quota::Verb),
     #[command(subcommand)]
     Snapshot(snapshot::Verb),
+    #[command(subcommand)]
+    Backup(backup::Verb),
     #[command(subcommand)]
     Migrate(migrate::Verb),
     #[command(subcommand)]
@@ -324,7 +327,7 @@ fn commands(personality: Personality) -> Command {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota"].contains(&name) || KeyVerb::has_subcommand(name)
+        ["shell", "doctor", "status", "du", "top", "quota", "backup"].contains(&name) || KeyVerb::has_subcommand(name)
     });
     let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace", "repair"]))
@@ -419,6 +422,7 @@ fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliE
         Verb::Top(args) => Box::pin(args.run(context)),
         Verb::Quota(verb) => Box::pin(verb.run(context)),
         Verb::Snapshot(verb) => Box::pin(verb.run(context)),
+        Verb::Backup(verb) => Box::pin(verb.run(context)),
         Verb::Migrate(verb) => Box::pin(verb.run(context)),
         Verb::Auth(verb) => Box::pin(verb.run(context)),
         Verb::User(verb) => Box::pin(verb.run(context)),

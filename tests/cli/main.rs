@@ -31,6 +31,7 @@
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod auth;
+mod backup;
 mod client;
 mod commands;
 #[expect(dead_code, reason = "each suite uses only a part of the helpers")]

@@ -234,7 +234,22 @@ pub async fn valgrind() -> PathBuf {
     conda_program("valgrind", "valgrind=3.27.1").await
 }
 
+pub async fn seaweed() -> PathBuf {
+    conda_program("weed", "seaweedfs=4.18").await
+}
+
+pub async fn rclone() -> PathBuf {
+    conda_program("rclone", "rclone=1.73.3").await
+}
+
+/// The command `age`. `age-keygen` is beside it.
+pub async fn age() -> PathBuf {
+    conda_program("age", "age=1.3.1").await
+}
+
 async fn conda_program(program: &str, package: &str) -> PathBuf {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    let _guard = LOCK.lock().await;
     if is_installed(program) {
         return program.into();
     }

@@ -1,6 +1,6 @@
 //! A real Prometheus scrapes a cluster and evaluates `deploy/alerts.yml` while members are killed.
 
-use std::{fs, process::Stdio};
+use std::{fs, path::Path, process::Stdio};
 
 use regex::Regex;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use crate::{
-    common::{Cluster, free_ports, http::get, put, wait_until},
+    common::{Cluster, backup::Backup, free_ports, http::get, put, wait_until},
     programs,
 };
 
@@ -23,12 +23,16 @@ pub struct Prometheus {
 impl Prometheus {
     /// Scrapes the members every second. `rules` is the text of a file of alerts.
     pub async fn start(cluster: &Cluster, rules: &str) -> Self {
-        let (program, dir, targets) = (programs::prometheus().await, cluster.dir(), cluster.endpoints());
+        Self::scrape(cluster.dir(), "quorate", &cluster.endpoints(), rules).await
+    }
+
+    async fn scrape(dir: &Path, job: &str, targets: &[String], rules: &str) -> Self {
+        let program = programs::prometheus().await;
         fs::write(dir.join("alerts.yml"), rules).unwrap();
         let config = json!({
             "global": {"scrape_interval": "1s", "evaluation_interval": "200ms"},
             "rule_files": ["alerts.yml"],
-            "scrape_configs": [{"job_name": "quorate", "static_configs": [{"targets": targets}]}],
+            "scrape_configs": [{"job_name": job, "static_configs": [{"targets": targets}]}],
         });
         fs::write(dir.join("prometheus.yml"), config.to_string()).unwrap();
         let endpoint = format!("127.0.0.1:{}", free_ports(1)[0]);
@@ -85,4 +89,20 @@ async fn real_prometheus_alerts_when_members_are_killed() {
     prometheus.wait_for_alerts(&["MemberDown", "PeerUnreachable"]).await;
     cluster.members[1].kill();
     prometheus.wait_for_alerts(&["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"]).await;
+}
+
+#[tokio::test]
+async fn real_prometheus_alerts_when_a_backup_is_old() {
+    let (mut cluster, backup, target) = (Cluster::single().await, Backup::local(), format!("127.0.0.1:{}", free_ports(1)[0]));
+    let _process = backup.follow(&cluster.endpoints(), &["--metrics-addr", &target]).await;
+    let rules = include_str!("../../deploy/alerts.yml").replace("for: 3m", "for: 0s").replace("seconds > 120", "seconds > 5");
+    let prometheus = Prometheus::scrape(cluster.dir(), "backup", &[target], &rules).await;
+    let (mut clients, alert) = (cluster.clients().await, r#"ALERTS{alertname=~"QuorateBackup.*"}"#);
+    wait_until("no alert is active", async || {
+        put(&mut clients, "key", "value").await;
+        prometheus.has_value("quorate_backup_revision > 1").await && !prometheus.has_value(alert).await
+    })
+    .await;
+    cluster.members[0].kill();
+    wait_until("the alert fires", async || prometheus.has_value(alert).await).await;
 }

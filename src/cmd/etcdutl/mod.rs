@@ -18,6 +18,7 @@ use super::{
         error::{CliError, Kind},
         gotext::parse_duration,
         output::{Format, Output},
+        runtime::runtime,
     },
     version,
 };
@@ -68,9 +69,9 @@ impl Cli {
             _ => {}
         }
         match self.verb {
-            Verb::Snapshot(SnapshotVerb::Status(args)) => args.run(&output)?,
-            Verb::Snapshot(SnapshotVerb::Restore(args)) => args.run(&output)?,
-            Verb::Hashkv(args) => args.run(&output)?,
+            Verb::Snapshot(SnapshotVerb::Status(args)) => runtime()?.block_on(args.run(&output))?,
+            Verb::Snapshot(SnapshotVerb::Restore(args)) => runtime()?.block_on(args.run(&output))?,
+            Verb::Hashkv(args) => runtime()?.block_on(args.run(&output))?,
             Verb::Defrag(args) => args.run(&output)?,
             Verb::Migrate(args) => args.run()?,
             Verb::Completion(args) => args.run("etcdutl")?,

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use super::restore::number;
 use crate::cmd::support::{
-    backup::{failure, one_path},
+    backup::{failure, one_path, with_file},
     error::CliError,
     output::{Output, Reply},
 };
@@ -14,7 +14,7 @@ use quorate_core::offline::backup;
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot hashkv [options] <filename>")]
 pub(crate) struct Args {
-    /// Snapshot to read
+    /// Snapshot to read: a file, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "FILE", num_args = 0..)]
     pub args: Vec<OsString>,
 
@@ -24,8 +24,9 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
-        let hash = backup::hash_kv(&one_path("snapshot hashkv", &self.args)?, self.rev).map_err(failure)?;
+    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
+        let hash =
+            with_file(one_path("snapshot hashkv", &self.args)?, |path| backup::hash_kv(&path, self.rev).map_err(failure)).await?;
         output.print(Reply::FileHash(&hash))
     }
 }

@@ -24,9 +24,9 @@ impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Save(args) => args.run(context).await,
-            Self::Status(args) => args.run(&context.output()?),
-            Self::Hashkv(args) => args.run(&context.output()?),
-            Self::Restore(args) => args.run(&context.output()?),
+            Self::Status(args) => args.run(&context.output()?).await,
+            Self::Hashkv(args) => args.run(&context.output()?).await,
+            Self::Restore(args) => args.run(&context.output()?).await,
         }
     }
 }

@@ -4,13 +4,13 @@ use std::ffi::OsString;
 
 use super::NewMemberArgs;
 use crate::cmd::support::{
-    backup::{failure, one_path, progress_bar},
+    backup::{failure, one_path, progress_bar, with_file},
     error::{CliError, note},
     gotext::{NumberError, parse_int},
     output::{Cell, Output, row},
 };
 use quorate_core::offline::{
-    backup::{Restore, Source, restore},
+    backup::{BackupError, Restore, Source, restore},
     recovery::DataPaths,
 };
 
@@ -21,7 +21,7 @@ use quorate_core::offline::{
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot restore [options] <filename>")]
 pub(crate) struct Args {
-    /// Snapshot to restore
+    /// Snapshot to restore: a file, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -38,9 +38,9 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
-        self.target.fill(output, Source::Backup { path, skip_hash_check: self.skip_hash_check })
+        with_file(path, |path| self.target.fill(output, Source::Backup { path, skip_hash_check: self.skip_hash_check })).await
     }
 }
 
@@ -68,6 +68,14 @@ pub(crate) fn number(text: &str) -> Result<i64, NumberError> {
 }
 
 impl RestoreTarget {
+    /// Checks the flags, for a command that works for long before it can call [`RestoreTarget::fill`].
+    pub(crate) fn check(&self) -> Result<(), CliError> {
+        if (self.bump_revision != 0) != self.mark_compacted {
+            return Err(failure(BackupError::BumpAlone));
+        }
+        self.member.cluster().map(drop)
+    }
+
     /// Makes the directory. The result is reported on standard error, as by etcdutl.
     pub(crate) fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
         let wanted = Restore {

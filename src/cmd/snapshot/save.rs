@@ -7,7 +7,7 @@ use tokio::time::timeout_at;
 use tonic::Response;
 
 use crate::cmd::support::{
-    backup::{one_path, progress_bar},
+    backup::{object_at, one_path, progress_bar},
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},
@@ -22,7 +22,7 @@ use quorate_core::offline::backup::{BackupError, IncomingBackup};
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot save <filename>")]
 pub(crate) struct Args {
-    /// File to write
+    /// File to write, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
 }
@@ -36,13 +36,23 @@ impl Args {
             let text = format!("snapshot must be requested to one selected node, not multiple [{}]", endpoints.join(" "));
             return Err(interrupted(text));
         }
-        let version = until_signal(Box::pin(save(context, &path))).await?;
+        let version = until_signal(Box::pin(save_anywhere(context, &path))).await?;
         if context.global.output.is_some() {
             return context.output()?.rows(&[output::row!["file" => path.to_string_lossy(), "version" => version]]);
         }
         output::line(&format!("Snapshot saved at {}", path.display()))?;
         if version.is_empty() { Ok(()) } else { output::line(&format!("Server version {version}")) }
     }
+}
+
+/// Like [`save`], where `path` may be a URL. Only a complete and checked file is uploaded.
+async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliError> {
+    let Some((store, name)) = object_at(path)? else { return save(context, path).await };
+    let folder = tempfile::tempdir().map_err(quorate_backup::Error::Scratch)?;
+    let local = folder.path().join("snapshot.db");
+    let version = save(context, &local).await?;
+    store.put(&name, &mut std::fs::File::open(&local).map_err(CliError::of_file(&local))?).await?;
+    Ok(version)
 }
 
 /// Saves a backup. Returns the version of the server. As in etcdctl, there is no time limit

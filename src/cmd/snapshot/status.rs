@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use crate::cmd::support::{
-    backup::{failure, one_path},
+    backup::{failure, one_path, with_file},
     error::CliError,
     output::{Output, Reply},
 };
@@ -13,14 +13,14 @@ use quorate_core::offline::backup;
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot status <filename>")]
 pub(crate) struct Args {
-    /// Snapshot to read
+    /// Snapshot to read: a file, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
 }
 
 impl Args {
-    pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
-        let status = backup::status(&one_path("snapshot status", &self.args)?).map_err(failure)?;
+    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
+        let status = with_file(one_path("snapshot status", &self.args)?, |path| backup::status(&path).map_err(failure)).await?;
         output.print(Reply::FileStatus(&status))
     }
 }

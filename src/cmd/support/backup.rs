@@ -2,13 +2,62 @@
 
 use super::error::{CliError, Kind};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use percent_encoding::percent_decode_str;
+use quorate_backup::{Error, Millis, Store, scratch_file};
 use quorate_core::offline::backup::BackupError;
-use std::{ffi::OsString, path::PathBuf};
+use std::{
+    ffi::OsString,
+    fs::File,
+    os::fd::AsRawFd,
+    path::{Path, PathBuf},
+};
 
 /// Returns the only argument, a file or directory.
 pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
     let [path] = args else { return Err(CliError::bad_args(format!("{command} expects one argument, a path"))) };
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
+}
+
+/// Returns the store and the name of the object, if the argument is a URL.
+pub(crate) fn object_at(path: &Path) -> Result<Option<(Store, String)>, CliError> {
+    let Some(url) = path.to_str().filter(|text| Store::is_url(text)) else { return Ok(None) };
+    match url.rsplit_once('/') {
+        Some((folder, name)) if !name.is_empty() && !folder.ends_with(":/") => {
+            Ok(Some((Store::open(folder, false)?, percent_decode_str(name).decode_utf8_lossy().into())))
+        }
+        _ => Err(CliError::bad_args(format!("{url} names no object; add a name, as in s3://bucket/backup.db"))),
+    }
+}
+
+/// Runs `work` on a snapshot file. If `path` is a URL, the file is downloaded first.
+pub(crate) async fn with_file<T>(path: PathBuf, work: impl FnOnce(PathBuf) -> Result<T, CliError>) -> Result<T, CliError> {
+    let Some((store, name)) = object_at(&path)? else { return work(path) };
+    let (mut file, url) = (scratch_file()?, path.to_string_lossy());
+    if !Box::pin(store.get(&name, &mut file, &|_| true)).await? {
+        return Err(CliError::new(Kind::General, format!("{url} does not exist")));
+    }
+    let local = path_of(&file);
+    work(local.clone()).map_err(|error| error.wrapped(|text| text.replace(&*local.to_string_lossy(), &url)))
+}
+
+/// Returns a path for a temporary file that has no name.
+pub(crate) fn path_of(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+pub(crate) fn now() -> Millis {
+    jiff::Timestamp::now().as_millisecond()
+}
+
+impl From<Error> for CliError {
+    fn from(error: Error) -> Self {
+        let kind = match error {
+            Error::Url(_) | Error::Key(_) => Kind::BadArgs,
+            Error::Scratch(_) => Kind::Io,
+            _ => Kind::General,
+        };
+        Self::new(kind, error.to_string())
+    }
 }
 
 /// Converts an error. Its text already includes its causes, so they are not printed again.

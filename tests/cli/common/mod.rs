@@ -11,7 +11,7 @@
 //! | `ports` | free loopback ports |
 //! | `wait` | polling, and the deadline of all waits |
 //! | `environment` | variables, temporary directories and the limit of open files |
-//! | `command`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
+//! | `command`, `backup`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
 //! | `auth`, `tls`, `certificate_users` | members with users and certificates |
 //! | `http` | requests over HTTP/1.1 |
 //! | `installers` | checks of log lines and of the peer port |
@@ -25,6 +25,7 @@
 //! server.
 
 pub mod auth;
+pub mod backup;
 pub mod blocking;
 pub mod certificate_users;
 mod cluster;

@@ -4,12 +4,14 @@
 //! |---|---|
 //! | [`requests`] | single requests |
 //! | [`scan`] | reads a range in pages |
+//! | [`backup_keys`] | reads the keys of a snapshot file in order |
 //! | [`children`] | lists one level of the tree of keys |
 //! | [`copy`] | copies or renames keys |
 //! | [`ttl`] | warns when a TTL of the HTTP keys API is lost |
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
 
+pub(crate) mod backup_keys;
 pub(crate) mod children;
 pub(crate) mod copy;
 pub(crate) mod progress;

@@ -1,13 +1,44 @@
 //! Shows the difference between two values, line by line.
 
-use crate::cmd::support::output::Decode;
-use console::style;
+use crate::cmd::support::{
+    error::CliError,
+    output::{self, Cell, Decode, List, Output, row},
+};
+use bytes::Bytes;
+use console::{Color, style};
+use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
 
 /// Time limit of the search for a minimal diff. After it, the diff is correct but may be longer.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
 const CONTEXT_LINES: usize = 3;
+
+/// Prints how a key goes from its old value to its new one.
+pub(crate) fn print_change(
+    output: &Output,
+    list: &mut List<'_>,
+    key: Bytes,
+    values: [Option<Bytes>; 2],
+    keys_only: bool,
+) -> Result<(), CliError> {
+    let (colour, change) = match values {
+        [None, _] => (Color::Green, "added"),
+        [_, None] => (Color::Red, "removed"),
+        _ => (Color::Magenta, "changed"),
+    };
+    if output.has_layout() || keys_only {
+        let mut row = row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
+        if !keys_only {
+            row.extend(["old", "new"].into_iter().zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))));
+        }
+        return list.push(row);
+    }
+    let [old, new] = values.map(Option::unwrap_or_default);
+    let title = style(format!("{change} {}", Cell::Key(key).display(output.decode()))).bold();
+    let lines = lines(&old, &new, output.decode(), console::colors_enabled());
+    output::line(format!("{title}\n{lines}").trim_end_matches('\n'))
+}
 
 /// Returns removed lines after `-` and added lines after `+`, with the lines around them.
 pub(crate) fn lines(old: &[u8], new: &[u8], decode: Decode, has_colour: bool) -> String {

@@ -41,7 +41,7 @@ use quorate_storage::{
 const REMOVED: &[u8] = b"removed";
 
 /// Entries of a small bucket, in the order of keys.
-type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+pub(super) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Adds all buckets to a file. Memory holds users, roles, members and alarms, but neither keys nor
 /// leases.
@@ -184,7 +184,7 @@ impl Buckets for ForNewCluster<'_> {
     }
 }
 
-fn write_rows(file: &mut dyn Buckets, bucket: &[u8], rows: &Rows) -> Result<()> {
+pub(super) fn write_rows(file: &mut dyn Buckets, bucket: &[u8], rows: &Rows) -> Result<()> {
     file.bucket(bucket)?;
     for (key, value) in rows {
         file.row(key, value)?;

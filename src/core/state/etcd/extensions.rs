@@ -11,7 +11,7 @@ use quorate_proto::storage::Quota;
 use super::{
     buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
     error::{Result, damaged},
-    inspect::{last_revision, rows_of},
+    inspect::{revision_of_file, rows_of},
 };
 use crate::{
     mvcc::{MvccStore, View},
@@ -45,7 +45,7 @@ impl Extensions {
         };
         let (quotas, tree) = (rows(PREFIX_QUOTAS)?.into_iter().map(quota).collect::<Result<_>>()?, rows(TREE)?);
         if !tree.is_empty() {
-            let revision = last_revision(file)?.max(super::compact_revision(file)?).max(1);
+            let revision = revision_of_file(file)?;
             match Records::from_rows(tree.iter().map(|(key, value)| Ok((&key[..], &value[..]))), revision) {
                 Err(BackendError::Damaged { key, .. }) => return Err(damaged(TREE, &key, "it is not a record of this backup")),
                 checked => drop(checked?),

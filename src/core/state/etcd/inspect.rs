@@ -109,7 +109,7 @@ pub struct FileHash {
 /// [`EtcdFileError::FutureRevision`] or [`EtcdFileError::Compacted`] if it lacks the revision.
 pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<FileHash> {
     let compact_revision = compact_revision(file)?;
-    let current = last_revision(file)?.max(compact_revision).max(1);
+    let current = revision_of_file(file)?;
     if revision > current {
         return Err(EtcdFileError::FutureRevision { asked: revision, current });
     }
@@ -117,6 +117,11 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
         return Err(EtcdFileError::Compacted { asked: revision, compact: compact_revision });
     }
     let revision = if revision <= 0 { current } else { revision };
+    hash_of_file(file, revision, compact_revision).map(|hash| FileHash { hash, revision, compact_revision })
+}
+
+/// Returns the hash at `revision` as if the history were compacted at `compact_revision`. The file must have both.
+pub fn hash_of_file(file: &Database<impl ReadAt>, revision: i64, compact_revision: i64) -> Result<u32> {
     // The rules are those of `mvcc::hash_view`.
     let mut newest = newest_versions(file, revision)?;
     if newest.is_empty() {
@@ -134,7 +139,7 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
             hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value);
         }
     }
-    Ok(FileHash { hash, revision, compact_revision })
+    Ok(hash)
 }
 
 /// Calls `each` with all encoded records in order, until it returns `false`.
@@ -157,20 +162,21 @@ pub(super) fn rows_of(file: &Database<impl ReadAt>, bucket: &[u8]) -> Result<Vec
     Ok(all)
 }
 
-fn records<F: ReadAt>(file: &Database<F>) -> Result<Cursor<'_, F>> {
+pub(super) fn records<F: ReadAt>(file: &Database<F>) -> Result<Cursor<'_, F>> {
     file.bucket(KEY)?.ok_or(EtcdFileError::NoBucket("key"))
 }
 
-fn revision_of(key: &[u8]) -> Result<(Revision, bool)> {
+pub(super) fn revision_of(key: &[u8]) -> Result<(Revision, bool)> {
     Revision::from_record_key(key).ok_or_else(|| damaged(KEY, key, "the key is not a revision"))
 }
 
-pub(super) fn last_revision(file: &Database<impl ReadAt>) -> Result<i64> {
+/// Returns the revision of a server that starts on this database.
+pub fn revision_of_file(file: &Database<impl ReadAt>) -> Result<i64> {
     let (mut rows, mut last) = (records(file)?, 0);
     while let Some((key, _)) = rows.next()? {
         last = revision_of(key)?.0.main;
     }
-    Ok(last)
+    Ok(last.max(compact_revision(file)?).max(1))
 }
 
 /// Returns the keys that exist at a revision, each with the revision of its newest version.

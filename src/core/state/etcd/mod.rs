@@ -21,10 +21,12 @@
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
 //! - [`cluster`] reads the members, which etcd 3.4 and 3.5 keep outside the database
+//! - [`advance()`] adds later changes to a file
 //! - [`inspect`] summarizes and hashes a file
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
 
+mod advance;
 mod buckets;
 mod cluster;
 mod entries;
@@ -38,6 +40,7 @@ mod member;
 #[cfg(test)]
 mod tests;
 
+pub use advance::{AddRecord, Unversioned, Users, advance};
 pub use cluster::{read_cluster, v2_store};
 pub use entries::{to_etcd_entry, to_log_entry};
 pub use error::EtcdFileError;
@@ -45,6 +48,7 @@ pub use export::{ForNewCluster, copy, export, export_member};
 pub use extensions::Extensions;
 pub use import::{add_empty_record, compact_revision, import, records_hash};
 pub use inspect::{
-    FileHash, FileStatus, applied_index, check_version, for_each_record, hash_kv_of_file, is_unused, status_of_file,
+    FileHash, FileStatus, applied_index, check_version, for_each_record, hash_kv_of_file, hash_of_file, is_unused,
+    revision_of_file, status_of_file,
 };
 pub use member::{begin_etcd_mode, import_member};

@@ -1,21 +1,14 @@
 //! `diff`: compares the keys of two revisions, two clusters, or a backup and a cluster.
 
-mod backup_keys;
-
 use super::support::{
     args::global::Global,
     client::Client,
     context::Session,
     error::{CliError, Kind},
     key,
-    keys::{progress, requests::with_prefix, scan::Scan, text_diff},
-    output::{self, Cell, List, Output, row},
+    keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
 };
-use backup_keys::BackupKeys;
-use bytes::Bytes;
-use console::{Color, style};
 use quorate_proto::mvccpb::KeyValue;
-use serde_json::Value;
 use std::{ffi::OsString, path::PathBuf};
 
 /// Compare keys with a revision, another cluster or a snapshot
@@ -78,31 +71,12 @@ impl Args {
             }
             if old != new {
                 differs = true;
-                bar.suspend(|| self.print(output, &mut list, key, [old, new]))?;
+                bar.suspend(|| text_diff::print_change(output, &mut list, key, [old, new], self.keys_only))?;
             }
         }
         drop(bar);
         list.end()?;
         if differs && self.exit_code { Err(CliError::already_reported(Kind::Unmet)) } else { Ok(()) }
-    }
-
-    fn print(&self, output: &Output, list: &mut List<'_>, key: Bytes, values: [Option<Bytes>; 2]) -> Result<(), CliError> {
-        let (colour, change) = match values {
-            [None, _] => (Color::Green, "added"),
-            [_, None] => (Color::Red, "removed"),
-            _ => (Color::Magenta, "changed"),
-        };
-        if output.has_layout() || self.keys_only {
-            let mut row = row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
-            if !self.keys_only {
-                row.extend(["old", "new"].into_iter().zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))));
-            }
-            return list.push(row);
-        }
-        let [old, new] = values.map(Option::unwrap_or_default);
-        let title = style(format!("{change} {}", Cell::Key(key).display(output.decode()))).bold();
-        let lines = text_diff::lines(&old, &new, output.decode(), console::colors_enabled());
-        output::line(format!("{title}\n{lines}").trim_end_matches('\n'))
     }
 }
 

@@ -14,8 +14,8 @@ use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
 pub(crate) struct BackupKeys {
-    /// The offset and length of each key's value.
-    index: BTreeMap<Bytes, (u64, usize)>,
+    /// The offset and length of each key's value, and its lease.
+    index: BTreeMap<Bytes, (u64, usize, i64)>,
     values: File,
     length: u64,
 }
@@ -37,12 +37,23 @@ impl BackupKeys {
         added.and(read.map_err(failure)).map(|()| keys)
     }
 
-    /// Removes and returns the first key.
-    pub(crate) fn pop(&mut self) -> Result<Option<KeyValue>, CliError> {
-        let Some((key, (offset, length))) = self.index.pop_first() else { return Ok(None) };
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Bytes> {
+        self.index.keys()
+    }
+
+    /// Returns a key with its value and lease.
+    pub(crate) fn get(&self, key: &Bytes) -> Result<Option<KeyValue>, CliError> {
+        let Some(&(offset, length, lease)) = self.index.get(key) else { return Ok(None) };
         let mut value = vec![0; length];
         self.values.read_exact_at(&mut value, offset)?;
-        Ok(Some(KeyValue { key, value: value.into(), ..Default::default() }))
+        Ok(Some(KeyValue { key: key.clone(), value: value.into(), lease, ..Default::default() }))
+    }
+
+    /// Removes and returns the first key.
+    pub(crate) fn pop(&mut self) -> Result<Option<KeyValue>, CliError> {
+        let first = self.names().next().map_or(Ok(None), |key| self.get(key));
+        self.index.pop_first();
+        first
     }
 
     fn add(&mut self, record: &[u8], prefix: &[u8]) -> Result<(), CliError> {
@@ -50,9 +61,9 @@ impl BackupKeys {
         // The record of a deletion has only the key.
         if kv.version == 0 {
             self.index.remove(&kv.key);
-        } else if kv.key.starts_with(prefix) {
+        } else if !kv.key.is_empty() && kv.key.starts_with(prefix) {
             self.values.write_all_at(&kv.value, self.length)?;
-            self.index.insert(kv.key, (self.length, kv.value.len()));
+            self.index.insert(kv.key, (self.length, kv.value.len(), kv.lease));
             self.length += kv.value.len() as u64;
         }
         Ok(())

@@ -1,0 +1,49 @@
+//! `backup list`.
+
+use console::Color;
+use quorate_backup::{Backup, SecretKeys, Store, Stretch, StretchKind, format_time};
+
+use crate::cmd::support::{
+    error::CliError,
+    output::{Cell, Output, Row, row},
+};
+
+/// List the moments that can be restored, and the gaps between them
+///
+/// A row in the state "complete" has each revision and each time between its ends. A row "no-times" has only the revisions,
+/// because no backup process was running. The list is made from the names of the objects; `backup verify` reads them.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// The backup: a local folder, or a URL that begins with s3://, gs:// or az://
+    #[arg(value_name = "URL")]
+    url: String,
+}
+
+impl Args {
+    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
+        output.check_rows()?;
+        let backup = Backup::open(Store::open(&self.url, false)?, SecretKeys::default(), &drop, &|_, _| {}).await?;
+        output.rows(&backup.catalog().stretches().iter().map(describe).collect::<Vec<_>>())
+    }
+}
+
+fn describe(stretch: &Stretch) -> Row<'static> {
+    let (colour, state) = match stretch.kind {
+        StretchKind::Complete => (Color::Green, "complete"),
+        StretchKind::WithoutTimes => (Color::Yellow, "no-times"),
+        StretchKind::Gap => (Color::Red, "gap"),
+    };
+    let id = |id: u64| (stretch.kind != StretchKind::Gap).then(|| format!("{id:x}"));
+    row![
+        "state" => Cell::Coloured(colour, state.into()),
+        "from" => format_time(stretch.times[0]),
+        "to" => format_time(stretch.times[1]),
+        "first_revision" => stretch.revisions[0],
+        "last_revision" => stretch.revisions[1],
+        "snapshots" => stretch.snapshots,
+        "segments" => stretch.segments,
+        "size" => Cell::Size(stretch.bytes as i64),
+        "history" => id(stretch.history),
+        "cluster" => id(stretch.cluster),
+    ]
+}

@@ -1,0 +1,30 @@
+//! `backup`: continuous backups in an object store. The crate `quorate-backup` has their format.
+
+mod list;
+mod restore;
+mod run;
+mod source;
+mod undo;
+mod verify;
+
+use super::support::{context::Context, error::CliError};
+
+/// Back up each change to an object store, and restore any moment
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Verb {
+    Run(run::Args),
+    List(list::Args),
+    Restore(restore::Args),
+    Verify(verify::Args),
+}
+
+impl Verb {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        match self {
+            Self::Run(args) => Box::pin(args.run(context)).await,
+            Self::List(args) => Box::pin(args.run(&context.output()?)).await,
+            Self::Restore(args) => Box::pin(args.run(context)).await,
+            Self::Verify(args) => Box::pin(args.run(&context.output()?)).await,
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! `backup run`: follows a cluster, and uploads its changes.
+//!
+//! ```text
+//!  watch ── changes ──┐                  ┌─ segments ──► queue ──┐
+//!  polls ─────────────┼─► follower ──────┤                       ├─► store ◄── prune
+//!  hashes, snapshots ─┘                  └─ snapshots ───────────┘
+//! ```
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`changes`] | the watch of all keys, as events and complete revisions |
+//! | [`polls`] | what a watch does not show: leases, users, compactions and hashes |
+//! | [`follower`] | checks the history at each connection, and decides when to seal a segment or take a snapshot |
+//! | [`snapshots`] | when a snapshot is due, and its download |
+//! | [`uploads`] | repeats uploads until they succeed, prunes, and has the metrics |
+
+mod changes;
+mod follower;
+mod polls;
+mod snapshots;
+mod uploads;
+
+use std::{cell::Cell, sync::Arc, time::Duration};
+
+use bytesize::ByteSize;
+use quorate_backup::{Catalog, PublicKeys, Recorder, Store, scratch_file};
+use tokio::time::timeout;
+
+use crate::cmd::support::{
+    backup::now,
+    context::Context,
+    error::{CliError, Kind, note},
+    gotext::parse_duration,
+    proxy::listener::Listener,
+    signals::Signals,
+};
+use follower::Follower;
+use snapshots::Schedule;
+use uploads::Uploads;
+
+/// After a signal, the time for reading the last changes, and again for their upload.
+const STOP_WITHIN: Duration = Duration::from_secs(10);
+
+/// Save a snapshot, and then upload each change within about a second
+///
+/// It runs until SIGINT or SIGTERM, and works with etcd 3.5 and later too. With authentication on, it needs a user with the role
+/// root. Credentials for the store come from the usual variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. TMPDIR needs
+/// space for two snapshots.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Where to write: a local folder, or a URL that begins with s3://, gs:// or az://
+    #[arg(value_name = "URL")]
+    url: String,
+
+    /// Encrypt to this public key of age, such as age1…; may be repeated
+    #[arg(long, value_name = "KEY")]
+    recipient: Vec<String>,
+
+    /// Keep the moments of this period, such as 36h or 7d, and delete what only older ones need
+    #[arg(long, value_name = "DURATION", default_value = "3d", value_parser = period)]
+    keep: Duration,
+
+    /// Take a new snapshot when the last one is this old
+    #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = period)]
+    snapshot_every: Duration,
+
+    /// Take a new snapshot after this many bytes of changes; by default the size of the last snapshot, and at least 256 MiB
+    #[arg(long, value_name = "SIZE")]
+    snapshot_after: Option<ByteSize>,
+
+    /// Serve metrics for Prometheus at this address, such as :2382
+    #[arg(long, value_name = "HOST:PORT")]
+    metrics_addr: Option<String>,
+}
+
+impl Args {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        let (client, keys) = (context.session()?.client, PublicKeys::parse(&self.recipient)?);
+        scratch_file()?;
+        let store = Store::open(&self.url, true)?;
+        let recorder = Recorder::resume(keys.clone(), Catalog::read(&store).await?.newest_segments(), now());
+        let uploads = Uploads::start(store, self.keep);
+        let metrics = async {
+            let Some(address) = &self.metrics_addr else { return std::future::pending().await };
+            let metrics = Arc::clone(&uploads.metrics);
+            Listener::bind(address).await?.run(&move |socket| Arc::clone(&metrics).serve(socket)).await
+        };
+        if keys.is_empty() {
+            note("Warning: without --recipient, the backup is not encrypted");
+        }
+        let schedule = Schedule::new(self.snapshot_every, self.snapshot_after.map(|size| size.as_u64()));
+        let (mut signals, stop_at) = (Signals::listen()?, Cell::new(None));
+        let mut follower = Follower { client: &client, keys, uploads: &uploads, schedule, recorder, stop_at: &stop_at };
+        let stop = async {
+            signals.wait().await;
+            stop_at.set(Some(now()));
+            // A second signal ends the wait early.
+            drop(timeout(STOP_WITHIN, signals.wait()).await);
+        };
+        tokio::select! {
+            biased;
+            failed = metrics => return failed.map_err(|error| CliError::caused(Kind::General, error)),
+            ended = Box::pin(follower.run()) => ended?,
+            () = stop => note("Warning: the backup stops before it has read the newest changes"),
+        }
+        let unsent = || CliError::new(Kind::General, "the last changes are not uploaded; the next start reads them again");
+        tokio::select! {
+            finished = timeout(STOP_WITHIN, follower.finish()) => finished.map_err(|_| unsent())?,
+            () = signals.wait() => Err(unsent()),
+        }
+    }
+}
+
+/// Parses a duration of at least a second. It may be a number of days.
+fn period(text: &str) -> Result<Duration, String> {
+    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
+    let period = days.map_or_else(|| parse_duration(text), |days| Ok(Duration::from_hours(24 * u64::from(days))))?;
+    if period < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(period) }
+}

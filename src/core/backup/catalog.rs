@@ -1,0 +1,302 @@
+//! What the names of the objects reveal: which moments can be restored, and from which objects.
+//!
+//! The *chain* of a snapshot is its segment and all that follow without a missing one. A moment can be
+//! restored if a snapshot precedes it and the chain reaches it.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, HashMap},
+    iter::successors,
+};
+
+use crate::{
+    error::{Error, Result},
+    object::{Millis, Object, format_time},
+    store::Store,
+};
+
+/// If nothing was recorded for longer, the revisions at the times in between are unknown.
+pub(crate) const UNRECORDED_MILLIS_MAX: Millis = 5000;
+
+/// The moment to restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    /// When this revision was made.
+    Revision(i64),
+    Time(Millis),
+    Newest,
+}
+
+/// A row of `backup list`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stretch {
+    pub kind: StretchKind,
+    pub cluster: u64,
+    pub history: u64,
+    /// The revisions and times at both ends. For a gap, those of its neighbours.
+    pub revisions: [i64; 2],
+    pub times: [Millis; 2],
+    pub snapshots: usize,
+    pub segments: usize,
+    pub bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StretchKind {
+    /// Each revision and each time can be restored.
+    #[default]
+    Complete,
+    /// No process followed the cluster. The revisions were saved later, so their times are unknown.
+    WithoutTimes,
+    /// Nothing between the ends can be restored.
+    Gap,
+}
+
+/// The objects of a backup. Each takes about 100 bytes of memory.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    /// Oldest first.
+    pub(crate) snapshots: Vec<Object>,
+    /// In the order of run and number. A repeated upload can leave a segment twice.
+    pub(crate) segments: Vec<Object>,
+    /// Objects whose size is not the one in their name.
+    pub(crate) incomplete: Vec<Object>,
+    /// The newest run that continues a run at a number.
+    forks: HashMap<(u64, u64), u64>,
+}
+
+/// The least revision and time that a chain must reach.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Goal {
+    pub moment: Moment,
+    pub history: Option<u64>,
+    revision: i64,
+    time: Millis,
+}
+
+impl Catalog {
+    /// Lists the store. Other files in it are ignored.
+    pub async fn read(store: &Store) -> Result<Self> {
+        let mut catalog = Self::default();
+        let add = |name: &str, bytes| match Object::parse(name) {
+            Some(object) => Ok(catalog.add(object, bytes)),
+            None if Object::is_of_newer_format(name) => Err(Error::NewerFormat(name.into())),
+            None => Ok(()),
+        };
+        store.list(add).await?;
+        Ok(catalog.sorted())
+    }
+
+    pub(crate) fn add(&mut self, object: Object, bytes: u64) {
+        match object {
+            _ if bytes != object.bytes => self.incomplete.push(object),
+            _ if object.is_snapshot => self.snapshots.push(object),
+            _ => self.segments.push(object),
+        }
+    }
+
+    pub(crate) fn sorted(mut self) -> Self {
+        self.snapshots.sort_unstable_by_key(|snapshot| (snapshot.ended, snapshot.attempt));
+        self.segments.sort_unstable_by_key(|segment| (segment.run.id, segment.number, segment.attempt));
+        let firsts = self.segments.iter().filter(|segment| segment.number == segment.run.fork);
+        self.forks = firsts.map(|first| ((first.run.parent, first.number), first.run.id)).collect();
+        self
+    }
+
+    /// Forgets an object that cannot be used.
+    pub(crate) fn remove(&mut self, object: &Object) {
+        self.snapshots.retain(|other| other != object);
+        self.segments.retain(|other| other != object);
+    }
+
+    pub(crate) fn objects(&self) -> impl Iterator<Item = &Object> + Clone {
+        self.snapshots.iter().chain(&self.segments)
+    }
+
+    pub(crate) fn segment(&self, run: u64, number: u64) -> Option<&Object> {
+        let at = self.segments.partition_point(|segment| (segment.run.id, segment.number) < (run, number));
+        self.segments.get(at).filter(|segment| (segment.run.id, segment.number) == (run, number))
+    }
+
+    pub(crate) fn chain(&self, snapshot: &Object) -> impl Iterator<Item = &Object> + Clone + use<'_> {
+        successors(self.segment(snapshot.run.id, snapshot.number), |segment| {
+            let (run, number) = (segment.run.id, segment.number + 1);
+            self.segment(run, number).or_else(|| self.segment(*self.forks.get(&(run, number))?, number))
+        })
+    }
+
+    /// The newest segment and those before it, backwards.
+    pub fn newest_segments(&self) -> impl Iterator<Item = &Object> {
+        successors(self.segments.iter().max_by_key(|segment| segment.ended), |Object { run, number, .. }| {
+            self.segment(if *number == run.fork { run.parent } else { run.id }, number.checked_sub(1)?)
+        })
+    }
+
+    /// Returns `None` if the history has no objects.
+    pub(crate) fn goal(&self, moment: Moment, history: Option<u64>) -> Option<Goal> {
+        let of = |history: Option<u64>| self.objects().filter(move |object| history.is_none_or(|id| id == object.run.history));
+        let newest = Some(of(history).max_by_key(|object| object.ended)?.run.history);
+        Some(match moment {
+            Moment::Revision(revision) => Goal { moment, history, revision, time: 0 },
+            Moment::Time(time) => Goal { moment, history, revision: 0, time },
+            Moment::Newest => {
+                let (revision, time) = of(newest).map(|object| (object.last, object.ended)).max()?;
+                Goal { moment, history: newest, revision, time }
+            }
+        })
+    }
+
+    /// Returns the newest snapshot from which the goal can be reached, and how many segments that takes.
+    ///
+    /// # Errors
+    /// [`Error::Ambiguous`] if several histories have the moment.
+    pub(crate) fn plan(&self, goal: &Goal) -> Result<Option<(Object, usize)>> {
+        let mut plans = BTreeMap::new();
+        for snapshot in self.snapshots_before(goal) {
+            if !plans.contains_key(&snapshot.run.history) {
+                let ends = [snapshot].into_iter().chain(self.chain(snapshot));
+                let mut ends = ends.map(|end| (end.last.max(snapshot.last), end.ended.max(snapshot.ended)));
+                if let Some(count) = ends.position(|(revision, time)| revision >= goal.revision && time >= goal.time) {
+                    plans.insert(snapshot.run.history, (*snapshot, count));
+                }
+            }
+        }
+        // Two processes that start at once begin a history each. Both follow one cluster at the same time.
+        let times = |history| self.objects().filter(move |object| object.run.history == history).map(|object| object.ended);
+        let (began, ended) = (plans.keys().map(|id| times(*id).min()).max(), plans.keys().map(|id| times(*id).max()).min());
+        let best = plans.values().max_by_key(|(snapshot, _)| snapshot.ended).copied();
+        if began > ended || best.is_some_and(|(best, _)| plans.values().any(|(other, _)| other.run.cluster != best.run.cluster)) {
+            let describe = |id: &u64| format!("{id:x} (until {})", format_time(times(*id).max().unwrap_or_default()));
+            return Err(Error::Ambiguous(plans.keys().map(describe).collect::<Vec<_>>().join(", ")));
+        }
+        Ok(best)
+    }
+
+    /// The snapshots that do not lie after the goal, the best first.
+    fn snapshots_before(&self, goal: &Goal) -> Vec<&Object> {
+        let is_before = |snapshot: &&Object| match goal.moment {
+            _ if goal.history.is_some_and(|id| id != snapshot.run.history) => false,
+            Moment::Revision(revision) => snapshot.last <= revision,
+            Moment::Time(time) => snapshot.ended <= time,
+            Moment::Newest => true,
+        };
+        let mut snapshots: Vec<_> = self.snapshots.iter().rev().filter(is_before).collect();
+        if let Moment::Revision(revision) = goal.moment {
+            // A snapshot of this very revision may be hours younger than it, and have other leases and users.
+            snapshots.sort_by_key(|snapshot| (snapshot.last == revision).then_some(snapshot.ended));
+        }
+        snapshots
+    }
+
+    /// Explains why no plan reaches the goal.
+    pub(crate) fn problem(&self, goal: &Goal) -> String {
+        let moment = match goal.moment {
+            Moment::Revision(revision) => format!("revision {revision}"),
+            Moment::Time(time) => format!("the time {}", format_time(time)),
+            Moment::Newest => format!("the newest moment, revision {},", goal.revision),
+        };
+        let reaches = |object: &&Object| {
+            goal.history.is_none_or(|id| id == object.run.history) && object.last >= goal.revision && object.ended >= goal.time
+        };
+        let has_begun = |object: &Object| if goal.time == 0 { object.first <= goal.revision } else { object.began <= goal.time };
+        let after = self.segments.iter().chain(&self.incomplete).filter(reaches).min_by_key(|object| Reverse(has_begun(object)));
+        let before = self.snapshots_before(goal);
+        let missing = after.and_then(|after| match before.iter().find(|snapshot| snapshot.run.history == after.run.history) {
+            Some(snapshot) => {
+                self.missing_before(snapshot, &self.segments).or_else(|| self.missing_before(snapshot, &self.incomplete))
+            }
+            // The segments of a history begin a little before its first snapshot.
+            None if self.snapshots.iter().any(|snapshot| snapshot.run.history == after.run.history) => None,
+            None => has_begun(after).then(|| self.missing(after, None)),
+        });
+        missing
+            .map_or_else(|| format!("{moment} is not in the backup"), |missing| format!("{moment} cannot be restored: {missing}"))
+    }
+
+    /// Names the segment at which the chain of a snapshot ends early, if there is one.
+    pub(crate) fn missing_segment(&self, snapshot: &Object) -> Option<String> {
+        self.missing_before(snapshot, &self.segments)
+    }
+
+    /// Names the segment after the chain of a snapshot, if one of `objects` is that segment or a later one.
+    fn missing_before(&self, snapshot: &Object, objects: &[Object]) -> Option<String> {
+        let (end, number) = self.chain(snapshot).last().map_or((snapshot, snapshot.number), |end| (end, end.number + 1));
+        let follows = |later: &&Object| {
+            (later.run.id == end.run.id && later.number >= number) || (later.run.parent == end.run.id && later.run.fork >= number)
+        };
+        let later = objects.iter().filter(|later| !later.is_snapshot).find(follows)?;
+        Some(self.missing(if later.run.fork > number { end } else { later }, Some(number)))
+    }
+
+    /// Names a segment or snapshot that the run of `other` lacks.
+    fn missing(&self, other: &Object, segment: Option<u64>) -> String {
+        let is_it = |object: &&Object| object.run == other.run && (!object.is_snapshot).then_some(object.number) == segment;
+        match self.incomplete.iter().find(is_it) {
+            Some(object) => object.incomplete(),
+            None => format!("the object {} is missing", other.run.pattern(segment)),
+        }
+    }
+
+    /// Returns a sentence that names the moment nearest to the goal that can be restored.
+    pub(crate) fn nearest(&self, goal: &Goal) -> String {
+        let stretches = self.stretches().into_iter().filter(|stretch| stretch.kind == StretchKind::Complete);
+        let ends = stretches.flat_map(|stretch| [0, 1].map(|end| (stretch.history, stretch.revisions[end], stretch.times[end])));
+        let distance = |(history, revision, time): &(u64, i64, Millis)| {
+            let distance = if goal.time == 0 { revision.abs_diff(goal.revision) } else { time.abs_diff(goal.time) };
+            (goal.time == 0 && goal.history.is_some_and(|id| id != *history), distance, Reverse(*time))
+        };
+        ends.min_by_key(distance).map_or("no moment can be restored".into(), |(_, revision, time)| nearest_text(revision, time))
+    }
+
+    /// Returns the stretches that can be restored and those between them, oldest first.
+    pub fn stretches(&self) -> Vec<Stretch> {
+        let (mut stretches, mut left) = (Vec::<Stretch>::new(), self.snapshots.clone());
+        let gap_before = |stretches: &[Stretch], next: &Object| {
+            let last = stretches.iter().max_by_key(|stretch| stretch.times[1]).filter(|last| last.times[1] < next.ended)?;
+            let (revisions, times) = ([last.revisions[1], next.last], [last.times[1], next.ended]);
+            Some(Stretch { kind: StretchKind::Gap, revisions, times, ..Stretch::default() })
+        };
+        while !left.is_empty() {
+            let snapshot = left.remove(0);
+            stretches.extend(gap_before(&stretches, &snapshot));
+            self.follow(&snapshot, &mut left, &mut stretches);
+        }
+        stretches.extend(self.objects().max_by_key(|object| object.ended).and_then(|newest| gap_before(&stretches, newest)));
+        stretches
+    }
+
+    /// Adds the stretches of a snapshot's chain, and removes the other snapshots on it from `left`.
+    fn follow(&self, snapshot: &Object, left: &mut Vec<Object>, stretches: &mut Vec<Stretch>) {
+        let at = |revision, time| Stretch {
+            cluster: snapshot.run.cluster,
+            history: snapshot.run.history,
+            revisions: [revision; 2],
+            times: [time; 2],
+            ..Stretch::default()
+        };
+        let mut open = Stretch { snapshots: 1, bytes: snapshot.bytes, ..at(snapshot.last, snapshot.ended) };
+        let mut passed = Vec::new();
+        for segment in self.chain(snapshot) {
+            let (revision, time) = (open.revisions[1].max(segment.last), open.times[1].max(segment.ended));
+            if segment.began - open.times[1] > UNRECORDED_MILLIS_MAX {
+                let (revisions, times) = ([open.revisions[1], revision], [open.times[1], time]);
+                stretches.extend([open, Stretch { kind: StretchKind::WithoutTimes, revisions, times, ..at(0, 0) }]);
+                open = at(revision, time);
+            }
+            (open.revisions[1], open.times[1]) = (revision, time);
+            (open.segments, open.bytes) = (open.segments + 1, open.bytes + segment.bytes);
+            passed.extend(left.extract_if(.., |other| (other.run.id, other.number) == (segment.run.id, segment.number)));
+            for other in passed.extract_if(.., |other| other.last <= revision && other.ended <= time) {
+                (open.snapshots, open.bytes) = (open.snapshots + 1, open.bytes + other.bytes);
+            }
+        }
+        stretches.push(open);
+        // These lie beyond the end of the chain.
+        left.extend(passed);
+        left.sort_by_key(|snapshot| snapshot.ended);
+    }
+}
+
+pub(crate) fn nearest_text(revision: i64, time: Millis) -> String {
+    format!("the nearest moment that can be restored is revision {revision} (--at {})", format_time(time))
+}

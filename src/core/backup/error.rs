@@ -1,0 +1,49 @@
+//! The errors of work on a backup.
+
+use std::{fmt::Display, io};
+
+use crate::object::Object;
+
+/// Why a backup cannot be written or read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0} is not a place for backups; give a local path, or a URL that begins with s3://, gs://, az:// or file:///")]
+    Url(String),
+    /// The store has failed or cannot be reached.
+    #[error("{url}: {problem}")]
+    Store { url: String, problem: String },
+    #[error("cannot use a temporary file: {0}; set TMPDIR to a folder with enough space")]
+    Scratch(#[from] io::Error),
+    /// A key on the command line cannot be used.
+    #[error("{0}")]
+    Key(String),
+    #[error("{0} was written by a newer Quorate; use that version")]
+    NewerFormat(String),
+    #[error("{0} has no backup; check the URL")]
+    Empty(String),
+    #[error("the snapshot from the server cannot be used: {0}")]
+    Received(String),
+    /// An object is missing, cut or changed.
+    #[error("{object} cannot be used: {problem}")]
+    Damaged { object: Box<Object>, problem: String },
+    #[error("{0} is encrypted to another key; give the file with its secret key as --identity")]
+    WrongKey(Box<Object>),
+    #[error("several histories have this moment, because the cluster was restored or replaced; choose one with --history: {0}")]
+    Ambiguous(String),
+    /// A moment cannot be restored. `nearest` is a sentence that names one that can.
+    #[error("{problem}; {nearest}")]
+    Unreachable { problem: String, nearest: String },
+}
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+impl Object {
+    /// The text for an object whose size is not the one in its name.
+    pub(crate) fn incomplete(&self) -> String {
+        format!("{self} does not have its {} bytes", self.bytes)
+    }
+
+    pub(crate) fn damaged(&self, problem: impl Display) -> Error {
+        Error::Damaged { object: Box::new(*self), problem: problem.to_string() }
+    }
+}

@@ -1,0 +1,181 @@
+//! Writes the segments of a run. It has no clock and no connection: the caller passes in both.
+
+use std::collections::VecDeque;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use prost::Message;
+use quorate_proto::mvccpb::Event;
+use quorate_state::etcd::Users;
+
+use crate::{
+    encryption::PublicKeys,
+    error::Result,
+    object::{Millis, Object, Run},
+    segment::{Content, Entry, Hash, Poll, Writer},
+    store::Upload,
+};
+
+/// The recent segments have at least this many revisions, if there are so many.
+const RECENT_REVISIONS: i64 = 1000;
+
+/// A digest of events. It shows whether a cluster still has the events of a segment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EventDigest(u32);
+
+impl EventDigest {
+    pub fn add(&mut self, event: &Event) {
+        self.0 = crc32c::crc32c_append(self.0, &event.encode_to_vec());
+    }
+
+    /// Returns the number for the name of a segment. It depends on the keys, so that a reader of names cannot test
+    /// guesses of the events.
+    pub fn finish(self, keys: &PublicKeys) -> u64 {
+        let hash = digest(&SHA256, &[keys.text().as_bytes(), &self.0.to_le_bytes()].concat());
+        u64::from_be_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
+    }
+}
+
+/// The open segment of a run.
+pub struct Recorder {
+    keys: PublicKeys,
+    /// The segment so far. Its last revision is the last complete one.
+    open: Object,
+    /// `None` while the segment has no entry.
+    writer: Option<Writer>,
+    /// The size of its entries before compression.
+    bytes: u64,
+    /// The digests of its complete revisions, and of all its events.
+    digests: [EventDigest; 2],
+    is_within_revision: bool,
+    /// Polls that wait for the events up to their revision.
+    polls: VecDeque<(Millis, Poll)>,
+    recent: VecDeque<Object>,
+}
+
+impl Recorder {
+    /// Begins a history, whose first event will follow `revision`.
+    pub fn begin(keys: PublicKeys, cluster: u64, revision: i64, now: Millis) -> Self {
+        let id = run_id(now);
+        let run = Run { id, cluster, history: id, parent: 0, fork: 0 };
+        Self::with(keys, Object { run, last: revision, ended: now, ..Object::default() })
+    }
+
+    /// Begins a run that continues another. `earlier` has its segments, from the newest backwards.
+    pub fn resume<'a>(keys: PublicKeys, earlier: impl Iterator<Item = &'a Object>, now: Millis) -> Option<Self> {
+        let mut earlier = earlier.peekable();
+        let tail = **earlier.peek()?;
+        let run = Run { id: run_id(now), parent: tail.run.id, fork: tail.number + 1, ..tail.run };
+        let mut recorder = Self::with(keys, Object { run, number: run.fork, ended: tail.ended + 1, ..tail });
+        for segment in earlier.take_while(|segment| segment.last > tail.last - RECENT_REVISIONS) {
+            if segment.first <= segment.last {
+                recorder.recent.push_front(*segment);
+            }
+        }
+        Some(recorder)
+    }
+
+    fn with(keys: PublicKeys, at: Object) -> Self {
+        let open = Object { first: at.last + 1, began: at.ended, is_encrypted: !keys.is_empty(), ..at };
+        let (digests, polls, recent) = Default::default();
+        Self { keys, open, writer: None, bytes: 0, digests, is_within_revision: false, polls, recent }
+    }
+
+    pub fn cluster(&self) -> u64 {
+        self.open.run.cluster
+    }
+
+    /// The open segment.
+    pub fn place(&self) -> &Object {
+        &self.open
+    }
+
+    /// The last sealed segments that have revisions, oldest first. The cluster must still have their events.
+    pub fn recent(&self) -> impl Iterator<Item = &Object> {
+        self.recent.iter()
+    }
+
+    /// The size of the open segment before compression.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The number of polls that have found a revision whose events have not arrived.
+    pub fn waiting_polls(&self) -> usize {
+        self.polls.len()
+    }
+
+    /// Continues on a new connection, after [`Recorder::seal`]. Nothing is known about the time up to `now`.
+    pub fn reconnect(&mut self, now: Millis) {
+        assert!(self.writer.is_none(), "the segment of the last connection is sealed");
+        self.polls.clear();
+        self.open.ended = self.open.ended.max(now);
+        self.open.began = self.open.ended;
+    }
+
+    /// Adds an event of the revision after the last complete one.
+    pub fn event(&mut self, event: Event, now: Millis) -> Result<()> {
+        // A waiting poll proves that the event is older than its arrival. A revision has one time.
+        let time = if self.is_within_revision { self.open.ended } else { self.polls.front().map_or(now, |(time, _)| *time) };
+        self.is_within_revision = true;
+        self.digests[1].add(&event);
+        self.write(time, Content::Event(event))
+    }
+
+    /// Notes that all events up to `revision` have arrived.
+    pub fn complete(&mut self, revision: i64) -> Result<()> {
+        (self.open.last, self.digests[0], self.is_within_revision) = (revision, self.digests[1], false);
+        while let Some((time, poll)) = self.polls.pop_front_if(|(_, poll)| poll.revision <= revision) {
+            self.write(time, Content::Poll(poll))?;
+        }
+        Ok(())
+    }
+
+    /// Adds a poll. The cluster had its revision at `time`.
+    pub fn poll(&mut self, poll: Poll, time: Millis) -> Result<()> {
+        self.polls.push_back((time, poll));
+        if self.is_within_revision { Ok(()) } else { self.complete(self.open.last) }
+    }
+
+    pub fn hash(&mut self, hash: Hash) -> Result<()> {
+        self.write(self.open.ended, Content::Hash(hash))
+    }
+
+    pub fn passwords(&mut self, users: Users) -> Result<()> {
+        self.write(self.open.ended, Content::Passwords(users))
+    }
+
+    /// Whether the segment can be sealed without losing the beginning of a revision.
+    pub fn is_between_revisions(&self) -> bool {
+        !self.is_within_revision
+    }
+
+    /// Ends the segment, unless it is empty. The events of an incomplete revision do not count, and must be added again.
+    pub fn seal(&mut self) -> Result<Option<Upload>> {
+        let Some(writer) = self.writer.take() else { return Ok(None) };
+        let upload = writer.finish(Object { digest: self.digests[0].finish(&self.keys), ..self.open })?;
+        let Object { number, first, last, ended, .. } = upload.object;
+        if first <= last {
+            self.recent.push_back(upload.object);
+            self.recent.retain(|segment| segment.last > last - RECENT_REVISIONS);
+        }
+        // Each segment ends later than the one before, so a time names one segment.
+        self.open = Object { number: number + 1, first: last + 1, began: ended, ended: ended + 1, ..self.open };
+        (self.bytes, self.digests, self.is_within_revision) = Default::default();
+        Ok(Some(upload))
+    }
+
+    fn write(&mut self, time: Millis, content: Content) -> Result<()> {
+        self.open.ended = self.open.ended.max(time);
+        let writer = match &mut self.writer {
+            Some(writer) => writer,
+            none => none.insert(Writer::new(&self.keys)?),
+        };
+        self.bytes += writer.add(&Entry { time: self.open.ended, content: Some(content) })?;
+        Ok(())
+    }
+}
+
+/// Returns a new id. It begins with the time, so that sorted names are in the order of their runs.
+fn run_id(now: Millis) -> u64 {
+    ((now / 1000) as u64) << 32 | u64::from(rand::random::<u32>())
+}

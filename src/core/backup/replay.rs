@@ -1,0 +1,273 @@
+//! Applies the entries of a chain to its snapshot, up to a moment.
+//!
+//! Events are taken up to the moment. Leases and users are those of the first poll after it, so that
+//! what was removed before the moment stays removed. Later entries only add missing TTLs and passwords.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fs::File,
+    io::{self, BufWriter, Read, Seek, Write},
+};
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
+use quorate_state::etcd::{AddRecord, EtcdFileError, Unversioned, Users, advance, for_each_record};
+use quorate_storage::{
+    bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
+    revision::Revision,
+};
+
+use crate::{
+    catalog::{Moment, UNRECORDED_MILLIS_MAX, nearest_text},
+    error::{Error, Result},
+    object::{Millis, Object, format_time},
+    segment::{Content, Entry, Hash, Poll, frames, write_frame},
+    snapshot::Snapshot,
+    store::scratch_file,
+};
+
+/// The TTL of a lease that no poll has seen. Such a lease has usually lived for less than a second.
+const UNKNOWN_TTL_SECS: i64 = 60;
+
+/// The database of a moment.
+#[derive(Debug)]
+pub struct Rebuilt {
+    /// A snapshot in etcd's format, in a temporary file.
+    pub file: File,
+    pub revision: i64,
+    pub time: Millis,
+    /// The TTL of each lease, in seconds.
+    pub leases: BTreeMap<i64, i64>,
+}
+
+pub(crate) struct Replay {
+    base: Object,
+    base_compact: i64,
+    snapshot: Snapshot,
+    moment: Moment,
+    /// The events after the snapshot, and their size.
+    events: BufWriter<File>,
+    event_bytes: u64,
+    /// The revision and time that are reached.
+    revision: i64,
+    time: Millis,
+    /// The time of the first entry after the moment.
+    passed: Option<Millis>,
+    /// Whether the first poll after the moment is applied.
+    is_polled: bool,
+    has_all_ttls: bool,
+    state: Unversioned,
+    /// The TTLs of all leases that were seen, also of ended ones.
+    ttls: HashMap<i64, i64>,
+    /// The lease of each key that has one.
+    attached: HashMap<Bytes, i64>,
+    /// The newest users with passwords.
+    passwords: Users,
+    hashes: Vec<Hash>,
+}
+
+impl Replay {
+    pub(crate) fn begin(base: Object, snapshot: Snapshot, moment: Moment) -> Result<Self> {
+        let state = Unversioned::read(&snapshot.database).map_err(|error| base.damaged(error))?;
+        let mut attached = HashMap::new();
+        if !state.leases.is_empty() {
+            let track = |record: &[u8]| {
+                // The restore refuses a malformed record. A key whose lease does not exist never expires.
+                let kv = KeyValue::decode(record).unwrap_or_default();
+                attach(&mut attached, &kv.key, if state.leases.contains_key(&kv.lease) { kv.lease } else { 0 });
+                true
+            };
+            for_each_record(&snapshot.database, track).map_err(|error| base.damaged(error))?;
+        }
+        Ok(Self {
+            base,
+            base_compact: state.compact_revision,
+            snapshot,
+            moment,
+            events: BufWriter::with_capacity(1 << 16, scratch_file()?),
+            event_bytes: 0,
+            revision: base.last,
+            time: base.ended,
+            passed: None,
+            is_polled: false,
+            has_all_ttls: true,
+            ttls: state.leases.clone().into_iter().collect(),
+            attached,
+            passwords: state.users.clone(),
+            state,
+            hashes: Vec::new(),
+        })
+    }
+
+    /// Whether further segments could make leases or users more exact.
+    pub(crate) fn wants_more(&self) -> bool {
+        self.moment != Moment::Newest && !(self.is_polled && self.has_all_ttls && !self.lacks_passwords())
+    }
+
+    pub(crate) fn apply(&mut self, segment: &Object, entries: impl Iterator<Item = Result<Entry>>) -> Result<()> {
+        for entry in entries {
+            let Entry { time, content } = entry?;
+            match content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))? {
+                Content::Event(event) => self.event(event, time, segment)?,
+                Content::Poll(poll) => self.poll(poll, time),
+                // An older hash covers records that the snapshot no longer has.
+                Content::Hash(hash) if hash.revision >= self.base.last && hash.compact_revision >= self.base_compact => {
+                    self.hashes.push(hash);
+                }
+                Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => self.passwords = users,
+                Content::Hash(_) | Content::Passwords(_) => {}
+            }
+        }
+        // The last revisions may have changed no key.
+        self.reach(segment.last, segment.ended);
+        Ok(())
+    }
+
+    /// Advances to a revision and time, and returns whether they are not after the moment.
+    fn reach(&mut self, revision: i64, time: Millis) -> bool {
+        let is_after = match self.moment {
+            Moment::Revision(last) => revision > last || (self.revision == last && time > self.time),
+            Moment::Time(last) => time > last,
+            Moment::Newest => false,
+        };
+        if is_after {
+            self.passed.get_or_insert(time);
+        } else {
+            (self.revision, self.time) = (self.revision.max(revision), self.time.max(time));
+        }
+        !is_after
+    }
+
+    fn event(&mut self, event: Event, time: Millis, segment: &Object) -> Result<()> {
+        let kv = event.kv.as_ref().ok_or_else(|| segment.damaged("it has an event without a key"))?;
+        // A revision after the last is incomplete. The next segment has it again.
+        if (self.base.last + 1..=segment.last).contains(&kv.mod_revision) && self.reach(kv.mod_revision, time) {
+            attach(&mut self.attached, &kv.key, kv.lease);
+            self.event_bytes += write_frame(&mut self.events, &event)?;
+        }
+        Ok(())
+    }
+
+    fn poll(&mut self, poll: Poll, time: Millis) {
+        let is_before = self.reach(poll.revision, time);
+        if is_before {
+            self.state.compact_revision =
+                self.state.compact_revision.max(if poll.compact_revision > 0 { poll.compact_revision } else { -1 });
+        }
+        for lease in poll.leases.iter().filter(|lease| lease.ttl_secs > 0) {
+            if !self.is_polled || !self.ttls.contains_key(&lease.id) {
+                self.ttls.insert(lease.id, lease.ttl_secs);
+            }
+        }
+        if self.is_polled {
+            self.has_all_ttls |= !poll.is_partial;
+            return;
+        }
+        if poll.has_all_leases {
+            self.state.leases.clear();
+        }
+        self.state.leases.extend(poll.leases.iter().map(|lease| (lease.id, 0)));
+        for id in &poll.ended_leases {
+            self.state.leases.remove(id);
+        }
+        if let Some(users) = poll.users {
+            self.state.users = users;
+        }
+        self.has_all_ttls = !poll.is_partial;
+        self.is_polled = match self.moment {
+            Moment::Revision(revision) => poll.revision >= revision && time >= self.base.ended,
+            Moment::Time(moment) => time >= moment,
+            Moment::Newest => false,
+        };
+    }
+
+    /// Returns the last hash that is reached for each compact revision. It covers the records of the earlier ones.
+    pub(crate) fn hashes(&self) -> BTreeMap<i64, Hash> {
+        self.hashes.iter().filter(|hash| hash.revision <= self.revision).map(|hash| (hash.compact_revision, *hash)).collect()
+    }
+
+    fn lacks_passwords(&self) -> bool {
+        self.passwords.revision < self.state.users.revision && !self.state.users.users.is_empty()
+    }
+
+    /// Writes the database. `warn` is told what is not exact.
+    pub(crate) fn finish(mut self, warn: &dyn Fn(String)) -> Result<Rebuilt> {
+        match (self.moment, self.passed) {
+            (Moment::Revision(revision), _) => self.revision = revision,
+            (Moment::Time(time), Some(next)) if time > self.time && next - self.time > UNRECORDED_MILLIS_MAX => {
+                let (from, to) = (format_time(self.time), format_time(next));
+                let problem = format!("nothing was recorded between {from} and {to}, so only --rev can name a moment in between");
+                return Err(Error::Unreachable { problem, nearest: nearest_text(self.revision, self.time) });
+            }
+            _ => {}
+        }
+        self.settle_leases(warn);
+        self.settle_users(warn);
+        self.state.compact_revision = self.state.compact_revision.min(self.revision);
+        let events = self.events.into_inner().map_err(io::Error::from)?;
+        let later = |add: &mut AddRecord<'_>| records(&events, self.event_bytes, add);
+        let fill = |file: &mut dyn Buckets| advance(&self.snapshot.database, later, self.revision, &self.state, file);
+        let file = scratch_file()?;
+        let mut writer = BufWriter::with_capacity(1 << 18, DigestWriter::new(&file));
+        measure(fill).and_then(|bytes| write(&mut writer, bytes, fill)).map_err(|error| match error {
+            EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
+            error => self.base.damaged(error),
+        })?;
+        let digest = writer.into_inner().map_err(io::Error::from)?.digest();
+        (&file).write_all(&digest)?;
+        Ok(Rebuilt { file, revision: self.revision, time: self.time, leases: self.state.leases })
+    }
+
+    /// Gives each lease its TTL. The lease of a key exists, even if it ended before the poll.
+    fn settle_leases(&mut self, warn: &dyn Fn(String)) {
+        let leases = &mut self.state.leases;
+        leases.extend(self.attached.values().map(|id| (*id, 0)));
+        let unknown = leases.keys().filter(|id| !self.ttls.contains_key(id)).count();
+        if unknown > 0 {
+            warn(format!("the TTL of {unknown} of the leases was not recorded; they get {UNKNOWN_TTL_SECS} s"));
+        }
+        leases.iter_mut().for_each(|(id, ttl)| *ttl = self.ttls.get(id).copied().unwrap_or(UNKNOWN_TTL_SECS));
+    }
+
+    /// Gives each user its password.
+    fn settle_users(&mut self, warn: &dyn Fn(String)) {
+        if self.lacks_passwords() {
+            warn("the backup ends before the passwords of the last change of users were read; new users have no password, and a changed password is the old one".into());
+        }
+        let (users, exact) = (&mut self.state.users, std::mem::take(&mut self.passwords));
+        if users.revision == exact.revision {
+            *users = Users { is_enabled: users.is_enabled, ..exact };
+            return;
+        }
+        let mut exact: HashMap<_, _> = exact.users.into_iter().map(|user| (user.name.clone(), user)).collect();
+        for user in &mut users.users {
+            if let Some(known) = exact.remove(&user.name) {
+                (user.password, user.options) = (known.password, known.options);
+            }
+        }
+    }
+}
+
+fn attach(attached: &mut HashMap<Bytes, i64>, key: &[u8], lease: i64) {
+    if lease != 0 {
+        // A copy, so that the value is not kept.
+        attached.insert(Bytes::copy_from_slice(key), lease);
+    } else if !attached.is_empty() {
+        attached.remove(key);
+    }
+}
+
+/// Turns events into etcd's records. Source: etcd 3.7, `server/storage/mvcc/kvstore_txn.go`.
+fn records(mut events: &File, bytes: u64, add: &mut AddRecord<'_>) -> Result<(), EtcdFileError> {
+    events.rewind()?;
+    let mut at = Revision::default();
+    for event in frames::<Event>(events.take(bytes)) {
+        let event = event?;
+        let (is_delete, kv) = (event.r#type() == EventType::Delete, event.kv.unwrap_or_default());
+        at = Revision::new(kv.mod_revision, if kv.mod_revision == at.main { at.sub + 1 } else { 0 });
+        let record = if is_delete { KeyValue { key: kv.key, ..KeyValue::default() } } else { kv };
+        add(at, is_delete, &record.encode_to_vec())?;
+    }
+    Ok(())
+}

@@ -1,0 +1,161 @@
+//! Tests of the names, of pruning, and of the order of entries. `tests/cli/backup.rs` uses real clusters.
+
+use std::io::Seek;
+
+use quorate_proto::mvccpb::{Event, KeyValue};
+use rand::{Rng, SeedableRng, rngs::StdRng};
+
+use super::{
+    catalog::{Catalog, Moment, StretchKind},
+    encryption::{PublicKeys, SecretKeys},
+    object::{Millis, Object, Run},
+    recorder::{EventDigest, Recorder},
+    segment::{Content, Poll, unpack},
+    store::{Store, Upload},
+};
+
+fn catalog(objects: impl IntoIterator<Item = Object>) -> Catalog {
+    let mut catalog = Catalog::default();
+    objects.into_iter().for_each(|object| catalog.add(object, object.bytes));
+    catalog.sorted()
+}
+
+fn is_restorable(catalog: &Catalog, time: Millis) -> bool {
+    catalog.goal(Moment::Time(time), None).is_some_and(|goal| !matches!(catalog.plan(&goal), Ok(None)))
+}
+
+/// Processes that start, fork, take snapshots and die. The revision is the time.
+fn random_backup(random: &mut StdRng) -> Vec<Object> {
+    let (mut objects, mut tails) = (Vec::<Object>::new(), Vec::<Object>::new());
+    for time in 1..100 {
+        tails.retain(|_| random.random_ratio(14, 15));
+        if tails.is_empty() || random.random_ratio(1, 15) {
+            let (id, newest) = (time as u64, objects.iter().rfind(|object| !object.is_snapshot));
+            tails.push(match newest.filter(|_| random.random_ratio(3, 4)) {
+                Some(tail) => Object { run: Run { id, parent: tail.run.id, fork: tail.number + 1, ..tail.run }, ..*tail },
+                None => Object {
+                    run: Run { id, history: id, fork: 1, ..Run::default() },
+                    last: time,
+                    ended: time,
+                    ..Object::default()
+                },
+            });
+        }
+        for tail in &mut tails {
+            *tail = Object { number: tail.number + 1, first: tail.last + 1, last: time, began: tail.ended, ended: time, ..*tail };
+            objects.push(*tail);
+            objects.extend(random.random_ratio(1, 8).then_some(Object { is_snapshot: true, ..*tail }));
+        }
+    }
+    objects
+}
+
+#[test]
+fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
+    let mut deleted = 0;
+    for seed in 0..300 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let (objects, cutoff) = (random_backup(&mut random), random.random_range(1..130));
+        let listed = catalog(objects.iter().copied().filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)));
+        let unneeded: Vec<_> = listed.unneeded(cutoff).copied().collect();
+        let (before, after) =
+            (catalog(objects.clone()), catalog(objects.into_iter().filter(|object| !unneeded.contains(object))));
+        for time in cutoff.min(99)..100 {
+            assert_eq!(is_restorable(&before, time), is_restorable(&after, time), "seed {seed}, time {time}");
+        }
+        assert!(seed % 2 == 1 || after.snapshots.iter().all(|snapshot| after.missing_segment(snapshot).is_none()), "seed {seed}");
+        deleted += unneeded.len();
+    }
+    assert!(deleted > 10_000, "{deleted}");
+}
+
+#[test]
+fn list_shows_exactly_the_times_that_can_be_restored() {
+    for seed in 0..200 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let catalog = catalog(random_backup(&mut random).into_iter().filter(|_| random.random_ratio(19, 20)));
+        let stretches = catalog.stretches();
+        for time in 1..100 {
+            let has = |kind, ends: i64| {
+                stretches.iter().any(|it| it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time))
+            };
+            assert_eq!(has(StretchKind::Complete, 0), is_restorable(&catalog, time), "seed {seed}, time {time}");
+            assert!(!(has(StretchKind::Gap, 1) && is_restorable(&catalog, time)), "seed {seed}, time {time}");
+        }
+    }
+}
+
+#[test]
+fn only_exact_names_are_objects() {
+    let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff.zst.age";
+    let object = Object::parse(name).unwrap();
+    assert_eq!((object.number, object.first, object.last, object.ended, object.bytes), (12, 7, 9, 2000, 123));
+    for other in [format!("{name}#1"), name.replace("_7_", "_07_"), name.replace("_7_", "_-7_"), name.replace("zst", "db")] {
+        assert_eq!(Object::parse(&other), None, "{other}");
+    }
+}
+
+fn event(revision: i64) -> Event {
+    Event { kv: Some(KeyValue { key: "k".into(), mod_revision: revision, ..KeyValue::default() }), ..Event::default() }
+}
+
+/// Returns the time and revision of each entry. Those of polls are negative.
+fn entries(Upload { object, mut contents }: Upload) -> Vec<(Millis, i64)> {
+    contents.rewind().unwrap();
+    let keys = SecretKeys::default();
+    let entries = unpack(object, contents, &keys).unwrap().map(Result::unwrap);
+    let revision = |content| match content {
+        Some(Content::Event(event)) => event.kv.unwrap().mod_revision,
+        Some(Content::Poll(poll)) => -poll.revision,
+        _ => unreachable!(),
+    };
+    entries.map(|entry| (entry.time, revision(entry.content))).collect()
+}
+
+#[test]
+fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
+    let (keys, poll) = (PublicKeys::default(), |revision| Poll { revision, ..Poll::default() });
+    let mut recorder = Recorder::begin(keys.clone(), 1, 1, 10);
+    recorder.poll(poll(2), 20).unwrap();
+    recorder.poll(poll(3), 30).unwrap();
+    let mut digest = EventDigest::default();
+    for (revision, arrival) in [(2, 50), (3, 51), (4, 52), (5, 5)] {
+        recorder.event(event(revision), arrival).unwrap();
+        recorder.complete(revision).unwrap();
+        digest.add(&event(revision));
+    }
+    // The connection ends within a revision.
+    recorder.event(event(6), 60).unwrap();
+    recorder.event(event(6), 70).unwrap();
+    let sealed = recorder.seal().unwrap().unwrap();
+    assert_eq!((sealed.object.first, sealed.object.last, sealed.object.digest), (2, 5, digest.finish(&keys)));
+    assert_eq!(entries(sealed), [(20, 2), (20, -2), (30, 3), (30, -3), (52, 4), (52, 5), (60, 6), (60, 6)]);
+    assert_eq!(recorder.place().first, 6);
+}
+
+#[test]
+fn segment_under_another_name_is_refused() {
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    recorder.event(event(2), 20).unwrap();
+    let Upload { object, mut contents } = recorder.seal().unwrap().unwrap();
+    contents.rewind().unwrap();
+    let error = unpack(Object { number: 1, ..object }, contents, &SecretKeys::default()).err().unwrap();
+    assert!(error.to_string().ends_with("it has the contents of another object"));
+}
+
+#[tokio::test]
+async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    recorder.event(event(2), 20).unwrap();
+    let mut upload = recorder.seal().unwrap().unwrap();
+    for _ in 0..2 {
+        store.upload(&mut upload).await.unwrap();
+    }
+    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 2);
+    for _ in 0..2 {
+        store.delete(&upload.object).await.unwrap();
+    }
+    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 1);
+}

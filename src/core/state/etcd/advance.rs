@@ -1,0 +1,152 @@
+//! Writes a database as it would be after later changes. A continuous backup is restored this way.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use prost::Message;
+use quorate_proto::{authpb, mvccpb::KeyValue};
+
+use super::{
+    buckets::{AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META, SCHEDULED_COMPACTION},
+    error::{Result, damaged},
+    export::{Rows, write_rows},
+    import::compact_revision,
+    inspect::{records, revision_of, rows_of},
+};
+use quorate_storage::{
+    bbolt::{Buckets, Database, ReadAt},
+    revision::Revision,
+};
+
+/// All users and roles.
+#[derive(Clone, PartialEq, Message)]
+pub struct Users {
+    #[prost(bool, tag = "1")]
+    pub is_enabled: bool,
+    /// Rises with each change of users and roles.
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub users: Vec<authpb::User>,
+    #[prost(message, repeated, tag = "4")]
+    pub roles: Vec<authpb::Role>,
+}
+
+impl Users {
+    /// Reads them from a database, with the hashes of their passwords.
+    pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
+        fn all<M: Message + Default>(file: &Database<impl ReadAt>, bucket: &[u8]) -> Result<Vec<M>> {
+            let decode =
+                |(key, value): (Vec<u8>, Vec<u8>)| M::decode(&value[..]).map_err(|_| damaged(bucket, &key, "it is malformed"));
+            rows_of(file, bucket)?.into_iter().map(decode).collect()
+        }
+        let settings = Rows::from_iter(rows_of(file, AUTH)?);
+        let revision = settings.get(AUTH_REVISION).map(|value| value[..].try_into()).transpose();
+        let revision = revision.map_err(|_| damaged(AUTH, AUTH_REVISION, "its value is not a number"))?;
+        Ok(Self {
+            is_enabled: settings.get(AUTH_ENABLED).is_some_and(|value| *value == [1]),
+            revision: revision.map_or(1, u64::from_be_bytes),
+            users: all(file, AUTH_USERS)?,
+            roles: all(file, AUTH_ROLES)?,
+        })
+    }
+}
+
+/// The part of the state that changes without a revision.
+#[derive(Clone, Debug, Default)]
+pub struct Unversioned {
+    /// -1 if nothing was ever compacted.
+    pub compact_revision: i64,
+    /// The granted TTL of each lease, in seconds.
+    pub leases: BTreeMap<i64, i64>,
+    pub users: Users,
+}
+
+impl Unversioned {
+    pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
+        let lease = |(key, value): (Vec<u8>, Vec<u8>)| {
+            let lease = LeaseRow::decode(&value[..]).map_err(|_| damaged(LEASE, &key, "its value is not a lease"))?;
+            Ok((lease.id, lease.granted_secs))
+        };
+        let leases = rows_of(file, LEASE)?.into_iter().map(lease).collect::<Result<_>>()?;
+        Ok(Self { compact_revision: compact_revision(file)?, leases, users: Users::read(file)? })
+    }
+}
+
+/// Receives records in the order of their revisions. It also gets whether each is a tombstone.
+pub type AddRecord<'a> = dyn FnMut(Revision, bool, &[u8]) -> Result<()> + 'a;
+
+/// Copies the database `from`, with the records that `later` adds and with `state`.
+///
+/// A revision up to `revision` that gets no record is one that changed no key. It gets the records of
+/// `WriteTxn::use_revision`. A new compaction is only scheduled: the server that opens the file carries it out.
+pub fn advance(
+    from: &Database<impl ReadAt>,
+    later: impl Fn(&mut AddRecord<'_>) -> Result<()>,
+    revision: i64,
+    state: &Unversioned,
+    file: &mut dyn Buckets,
+) -> Result<()> {
+    let (old_compact, users) = (compact_revision(from)?, &state.users);
+    let names: BTreeSet<_> = from.buckets()?.into_iter().chain([AUTH, AUTH_ROLES, AUTH_USERS, LEASE].map(Vec::from)).collect();
+    for name in &names {
+        let rows: Rows = match &name[..] {
+            KEY => {
+                advance_records(from, &later, (old_compact.max(1), revision), file)?;
+                continue;
+            }
+            AUTH => Rows::from([
+                (AUTH_ENABLED.into(), vec![users.is_enabled.into()]),
+                (AUTH_REVISION.into(), users.revision.to_be_bytes().into()),
+            ]),
+            AUTH_ROLES => users.roles.iter().map(|role| (role.name.to_vec(), role.encode_to_vec())).collect(),
+            AUTH_USERS => users.users.iter().map(|user| (user.name.to_vec(), user.encode_to_vec())).collect(),
+            LEASE => {
+                let rows = state.leases.iter().map(|(&id, &granted_secs)| LeaseRow { id, granted_secs, remaining_secs: 0 });
+                rows.map(|row| (row.id.to_be_bytes().into(), row.encode_to_vec())).collect()
+            }
+            META if state.compact_revision > old_compact => {
+                let scheduled = Revision::new(state.compact_revision, 0).record_key(false).as_ref().to_vec();
+                rows_of(from, META)?.into_iter().chain([(SCHEDULED_COMPACTION.into(), scheduled)]).collect()
+            }
+            _ => rows_of(from, name)?.into_iter().collect(),
+        };
+        write_rows(file, name, &rows)?;
+    }
+    Ok(())
+}
+
+/// Writes the bucket `key`. `from` has at least the revision `last`, and the result has `revision`.
+fn advance_records(
+    from: &Database<impl ReadAt>,
+    later: &dyn Fn(&mut AddRecord<'_>) -> Result<()>,
+    (mut last, revision): (i64, i64),
+    file: &mut dyn Buckets,
+) -> Result<()> {
+    file.bucket(KEY)?;
+    // A restore with a raised revision leaves the empty key behind, with the create revision 0.
+    let mut has_empty_key = false;
+    let mut rows = records(from)?;
+    while let Some((key, value)) = rows.next()? {
+        let (at, tombstone) = revision_of(key)?;
+        last = last.max(at.main);
+        if value.is_empty() {
+            has_empty_key = !tombstone;
+        }
+        file.row(key, value)?;
+    }
+    let mut fill_below = |end: i64, file: &mut dyn Buckets| {
+        for main in last + 1..end {
+            let create_revision = if std::mem::take(&mut has_empty_key) { 0 } else { main };
+            let record = KeyValue { create_revision, mod_revision: main, version: 1, ..KeyValue::default() };
+            file.row(Revision::new(main, 0).record_key(false).as_ref(), &record.encode_to_vec())?;
+            file.row(Revision::new(main, 1).record_key(true).as_ref(), &[])?;
+        }
+        last = last.max(end);
+        Result::Ok(())
+    };
+    later(&mut |at, tombstone, record| {
+        fill_below(at.main, file)?;
+        Ok(file.row(at.record_key(tombstone).as_ref(), record)?)
+    })?;
+    fill_below(revision + 1, file)
+}
