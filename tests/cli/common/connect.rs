@@ -1,6 +1,10 @@
 //! gRPC clients for one member, and the most common requests.
 
+use std::{collections::BTreeMap, sync::Arc};
+
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use quorate_core::security::tls::ClientTls;
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, PutRequest, RangeRequest, RangeResponse, ResponseHeader, StatusRequest, StatusResponse,
     auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
@@ -11,12 +15,14 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use super::{retry, wait::wait_for};
+use super::{retry, tls, wait::wait_for};
 
 /// Larger than any response in the tests.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 /// Far fewer waiting writes than make a member count as overloaded.
 const PUTS_IN_FLIGHT: usize = 32;
+
+static TLS: Mutex<BTreeMap<String, Arc<ClientTls>>> = Mutex::new(BTreeMap::new());
 
 /// Clients for all services of one member, over one connection.
 #[derive(Clone)]
@@ -36,7 +42,16 @@ pub async fn connect(endpoint: &str) -> Channel {
     wait_for(&format!("a connection to {endpoint}"), async || dial(endpoint).await).await
 }
 
+/// Makes all later connections to an endpoint use TLS. No other test gets its port.
+pub fn use_tls(endpoint: String, tls: Arc<ClientTls>) {
+    TLS.lock().insert(endpoint, tls);
+}
+
 async fn dial(endpoint: &str) -> Option<Channel> {
+    let secured = TLS.lock().get(endpoint).cloned();
+    if let Some(secured) = secured {
+        return tls::dial(endpoint, &secured).await.ok();
+    }
     let target = Endpoint::from_shared(format!("http://{endpoint}")).expect("an address");
     target.connect().await.ok()
 }

@@ -1,12 +1,15 @@
 //! Fault runs that need no other programs. `common/faults` explains them.
 
-mod changes;
 mod failover;
 mod old_leader;
 
-use crate::common::faults::{
-    plan::Class,
-    run::{RunConfig, run},
+use crate::common::{
+    ServerCommand,
+    faults::{
+        changes,
+        plan::Class,
+        run::{RunConfig, run},
+    },
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -32,4 +35,11 @@ async fn links_are_slow_or_reset() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn processes_and_network_fail_together() {
     run(RunConfig::new(3, &[Class::Kill, Class::Stop, Class::Pause, Class::Partition, Class::Links])).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_are_added_replaced_and_removed_under_load() {
+    if !ServerCommand::is_reference_server() {
+        changes::run(None).await;
+    }
 }

@@ -7,6 +7,7 @@
 pub mod corruption;
 mod data_dir;
 mod flags;
+mod live_migration;
 mod probes;
 
 use std::{

@@ -21,6 +21,7 @@ use crate::{
         auth::{self, with_token},
         command,
         faults::{
+            changes,
             plan::Class,
             run::{Mixed, RunConfig, run},
         },
@@ -53,7 +54,12 @@ async fn members_are_replaced_under_load_in_every_order_and_go_back() {
     let orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
     for (release, orders) in ETCD_RELEASES.into_iter().zip(orders.chunks(2)) {
         for (there, back) in [(0, 1), (1, 1)] {
-            let mixed = Mixed { etcd: etcd(release).await, before: orders[there].into(), after: orders[back].into() };
+            let mixed = Mixed {
+                etcd: etcd(release).await,
+                before: orders[there].into(),
+                after: orders[back].into(),
+                is_secured: there == 0,
+            };
             run(RunConfig { mixed: Some(mixed), ..RunConfig::new(3, &[]) }).await;
         }
     }
@@ -64,9 +70,16 @@ async fn mixed_clusters_survive_faults() {
     for release in ETCD_RELEASES {
         // In the second run, a member goes back, so that etcd leads when the faults begin.
         for before in [vec![0], vec![0, 1, 2, 0]] {
-            let mixed = Mixed { etcd: etcd(release).await, before, after: Vec::new() };
+            let mixed = Mixed { etcd: etcd(release).await, is_secured: before.len() == 1, before, after: Vec::new() };
             run(RunConfig { mixed: Some(mixed), ..RunConfig::new(3, FAULTS) }).await;
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_of_both_kinds_are_added_replaced_and_removed_under_load() {
+    for release in ETCD_RELEASES {
+        changes::run(Some(etcd(release).await)).await;
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb as wire;
 use quorate_verify::history::{Answer, Call, Operation, Outcome};
 use rand::{Rng, rngs::StdRng};
 use tokio::time::{sleep, timeout};
-use tonic::{Status, transport::Endpoint};
+use tonic::Status;
 
 use super::{context::RunContext, recorder::failure};
 use crate::common::Clients;
@@ -121,8 +121,7 @@ impl Client {
 
 /// Connects and requests the status. So a write is not sent to a dead member behind a proxy.
 async fn connect(endpoint: &str) -> Option<Clients> {
-    let target = Endpoint::from_shared(format!("http://{endpoint}")).expect("an address");
-    let mut clients = Clients::over(target.connect().await.ok()?);
+    let mut clients = Clients::try_to(endpoint).await?;
     clients.status().await.ok()?;
     Some(clients)
 }

@@ -23,6 +23,7 @@
 //! sets the seed: the plan repeats, but not the exact run. A run with a finding prints its seed and
 //! faults, and keeps its directory with logs, data and history.
 
+pub mod changes;
 mod client;
 pub mod context;
 pub mod disk;

@@ -23,7 +23,11 @@ use super::{
     porcupine::Porcupine,
     traffic, verdict, watchers,
 };
-use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, range_all};
+use crate::common::{
+    Clients, Cluster, DEADLINE, Member, ServerCommand, auth, env_number, header_revision, range_all,
+    tls::{Kit, Leaf},
+    use_tls,
+};
 
 /// Longer than an election. Slower progress is logged.
 const SLOW_PROGRESS: Duration = Duration::from_secs(2);
@@ -60,6 +64,8 @@ pub struct Mixed {
     /// The members to swap before the faults, and after them. Each then leads for a while.
     pub before: Vec<usize>,
     pub after: Vec<usize>,
+    /// Whether all ports have mutual TLS, and authentication is on.
+    pub is_secured: bool,
 }
 
 impl RunConfig {
@@ -97,6 +103,7 @@ async fn run_all(config: RunConfig) {
         None => (ServerCommand::under_test(), flags()),
     };
     let mut cluster = Cluster::prepare_with_proxies(&command, size, &flags, Some(network.peer_proxy_ports()));
+    let kit = mixed.as_ref().filter(|mixed| mixed.is_secured).map(|_| secure(&mut cluster, &network));
     let disks = is_full_disk.then(|| mount_small_disks(&mut cluster));
     network.open(&cluster.members.iter().map(|member| (member.peer_port, member.client_port)).collect::<Vec<_>>());
     for (i, member) in cluster.members.iter_mut().enumerate() {
@@ -104,6 +111,9 @@ async fn run_all(config: RunConfig) {
         network.set_pid(i, Some(member.pid()));
     }
     cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    if kit.is_some() {
+        auth::enable(&mut cluster.clients().await, &[]).await;
+    }
     let has_etcd = mixed.is_some() || ServerCommand::is_reference_server();
     let context = RunContext::with_etcd(has_etcd, network.client_endpoints(), cluster.endpoints(), ids(&cluster).await, seed);
 
@@ -137,6 +147,26 @@ async fn run_all(config: RunConfig) {
         save(disks, &mut cluster);
     }
     assert_no_findings(&mut cluster, &event_log, &history, &findings, seed);
+}
+
+/// Turns all URLs into those of TLS. The certificate of the clients names the user root.
+fn secure(cluster: &mut Cluster, network: &Network) -> Kit {
+    let kit = Kit::new();
+    kit.put("client", &Leaf { common_name: "root", names: &[], serial: 20, ..Leaf::default() });
+    [cluster.endpoints(), network.client_endpoints()].concat().into_iter().for_each(|endpoint| use_tls(endpoint, kit.client()));
+    let files = [("cert-file", "member.pem"), ("key-file", "member.key"), ("trusted-ca-file", "ca.pem")];
+    let of_peers = files.map(|(flag, file)| format!("--peer-{flag}={}", kit.text(file)));
+    let secure = |member: &mut Member| {
+        let urls = member.flags().iter().filter(|flag| flag.contains("http://")).map(|flag| flag.replace("http://", "https://"));
+        // Since 3.6, etcd refuses all clients if the revocation list is in PEM.
+        let of_clients = kit.server_flags().into_iter().filter(|flag| !flag.contains("crl-file"));
+        let flags: Vec<_> = urls.chain(of_clients).chain(of_peers.clone()).collect();
+        member.add_flags(
+            &flags.iter().map(String::as_str).chain(["--peer-client-cert-auth", "--bcrypt-cost=4"]).collect::<Vec<_>>(),
+        );
+    };
+    cluster.members.iter_mut().for_each(secure);
+    kit
 }
 
 /// Swaps members one at a time. Some are killed for that, and the others are stopped. The error is a finding.

@@ -34,23 +34,22 @@ const SIZE: usize = 2;
 /// The variable that the commands print for a joining member.
 const JOIN_WITH: &str = "ETCD_INITIAL_CLUSTER=";
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_are_added_replaced_and_removed_under_load() {
-    if ServerCommand::is_reference_server() {
-        return;
-    }
-
+/// Runs the changes. With `etcd`, every second member runs that program, beginning with the first.
+pub async fn run(etcd: Option<ServerCommand>) {
     let size = env_number("QUORATE_TEST_CHANGES_SIZE").map_or(SIZE, |size| size as usize);
     let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
     // Short logs, so that members need snapshots.
-    let flags = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-catchup-entries=100"];
-    let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), 2 * size, &flags);
+    let flags = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
+    let mut cluster = Cluster::unjoined(&ServerCommand::under_test().and(&["--snapshot-catchup-entries=100"]), 2 * size, &flags);
+    for (member, etcd) in cluster.members.iter_mut().step_by(2).zip(etcd.iter().cycle()) {
+        member.set_command(etcd.clone());
+    }
     let first = format!("m1={}", cluster.members[0].peer_url());
     cluster.members[0].set_initial_cluster(&first, "new");
 
     let endpoints = cluster.endpoints();
     // Members are numbered by index, because their ids are assigned later.
-    let context = RunContext::new(endpoints.clone(), endpoints, (1..=2 * size as u64).collect(), seed);
+    let context = RunContext::with_etcd(etcd.is_some(), endpoints.clone(), endpoints, (1..=2 * size as u64).collect(), seed);
     let event_log = EventLog::new(context.clone());
     event_log.note(&format!("QUORATE_TEST_FAULT_SEED={seed}, up to {size} members"));
     let run_clients = RunClients::start(&context);
