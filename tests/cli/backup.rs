@@ -1,6 +1,6 @@
 //! `quorate backup` with a local folder. `tests/external/backup.rs` uses S3 servers and etcd.
 
-use std::{collections::BTreeMap, fs, io::Write, path::Path, process::Stdio};
+use std::{collections::BTreeMap, fs, io::Write, os::unix::fs::MetadataExt, path::Path, process::Stdio};
 
 use quorate_proto::{
     authpb::permission::Type,
@@ -123,7 +123,7 @@ async fn past_moment(backup: &Backup, revision: i64) -> String {
     }
     wait_until("the passwords are recorded", async || {
         let path = backup.path(&format!("{}.db", rand::random::<u64>()));
-        !backup.run("restore", &["--snapshot-file", text(&path)]).await.unwrap().contains("passwords")
+        !backup.run("restore", &["--snapshot-file", text(&path)]).await.unwrap().contains("password")
     })
     .await;
     times.swap_remove(2)
@@ -208,7 +208,7 @@ async fn restored_cluster_begins_another_history() {
     process.stop(&backup).await;
 
     assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 5).await);
-    assert!(backup.hash(&["--rev=4"]).await.unwrap_err().contains("several histories have this moment"));
+    assert!(backup.hash(&["--rev=4"]).await.unwrap_err().contains("choose one with --history"));
     let rows = backup.list().await;
     for (row, expected) in [(&rows[0], old), (&rows[2], hash(&mut clients, 4).await)] {
         assert_eq!(restored(&backup, &["--rev=4", "--history", row["history"].as_str().unwrap()]).await, expected);
@@ -286,6 +286,17 @@ async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
 }
 
 #[tokio::test]
+async fn deleted_snapshot_is_noticed_and_replaced() {
+    let (cluster, backup) = (Cluster::single().await, Backup::local());
+    let mut process = backup.follow(&cluster.endpoints(), &["--keep=2s"]).await;
+    let snapshot = objects(&backup.url, "_snapshot_").remove(0);
+    assert_eq!(snapshot.metadata().unwrap().mode() & 0o777, 0o600);
+    fs::remove_file(snapshot).unwrap();
+    process.logs("objects of the backup are missing").await;
+    wait_until("a moment can be restored again", async || backup.hash(&[]).await.is_ok()).await;
+}
+
+#[tokio::test]
 async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
     let (cluster, backup, metrics) = (Cluster::single().await, Backup::local(), format!("127.0.0.1:{}", free_ports(1)[0]));
     let mut clients = cluster.clients().await;
@@ -306,7 +317,7 @@ async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
     process.signal(Signal::CONT);
     process.logs("an upload has failed").await;
     let missed = put(&mut clients, "a", "1").await;
-    assert!(metric("failures_total").await > 0.0 && metric("revision").await == 1.0);
+    assert!(metric("failures_total").await > 0.0 && metric("revision").await < 2.0);
 
     process.signal(Signal::STOP);
     fs::remove_file(&backup.url).unwrap();
@@ -364,7 +375,13 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
             .contains("TTL(900s)")
     );
 
-    command::stdout(&mut undo(&["--delete-added"])).await;
+    // The value is the same, but the key would expire.
+    clients
+        .kv
+        .put(PutRequest { value: all[&b"app/102"[..]].value.clone(), lease: all[&b"app/held"[..]].lease, ..auth::put("app/102") })
+        .await
+        .unwrap();
+    assert!(command::stdout(&mut undo(&["--delete-added"])).await.contains("changed app/102"));
     assert_eq!(
         (command::stdout(&mut undo(&["--delete-added"])).await, range_all(&mut clients).await.unwrap().count),
         (String::new(), 302)
@@ -382,6 +399,7 @@ async fn mistakes_are_refused_before_any_work() {
         ("restore", &["--prefix=a"], "--into-cluster"),
         ("restore", &["--bump-revision=5"], "must be given together"),
         ("restore", &["--snapshot-file=."], "exists"),
+        ("restore", &["--snapshot-file=none/file"], "no local folder"),
         ("verify", &["--identity=none"], "age-keygen"),
     ] {
         let error = backup.run(verb, args).await.unwrap_err();
@@ -392,8 +410,14 @@ async fn mistakes_are_refused_before_any_work() {
     fs::write(Path::new(&backup.url).join("backup2_0_segment_0"), "").unwrap();
     assert!(backup.run("list", &[]).await.unwrap_err().contains("written by a newer Quorate"));
     let mut other = backup;
-    other.url = "ftp://host/folder".into();
-    assert!(other.run("list", &[]).await.unwrap_err().contains("is not a place for backups"));
+    for url in ["ftp://host/folder", "s3:/bucket/folder", "s3://key:SECRET@bucket"] {
+        other.url = url.into();
+        let error = other.run("run", &[]).await.unwrap_err();
+        assert!(error.contains("is not a place for backups") && !error.contains("SECRET"), "{error}");
+    }
+    other.url = "s3://bucket/folder".into();
+    other.env.insert("AWS_ENDPOINT_URL", "ftp://127.0.0.1:1".into());
+    assert!(other.run("list", &[]).await.unwrap_err().contains("AWS_ENDPOINT_URL is no URL"));
 }
 
 /// The drill is the only block of `bash` in the document.

@@ -1,10 +1,11 @@
 //! `backup list`.
 
 use console::Color;
-use quorate_backup::{Backup, SecretKeys, Store, Stretch, StretchKind, format_time};
+use quorate_backup::{Backup, SecretKeys, Stretch, StretchKind, format_time};
 
 use crate::cmd::support::{
-    error::CliError,
+    backup::open_store,
+    error::{CliError, Kind, note},
     output::{Cell, Output, Row, row},
 };
 
@@ -22,8 +23,21 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         output.check_rows()?;
-        let backup = Backup::open(Store::open(&self.url, false)?, SecretKeys::default(), &drop, &|_, _| {}).await?;
-        output.rows(&backup.catalog().stretches().iter().map(describe).collect::<Vec<_>>())
+        let backup = Backup::open(
+            open_store(&self.url, false)?,
+            SecretKeys::default(),
+            &|text| note(format_args!("Warning: {text}")),
+            &|_, _| {},
+        )
+        .await?;
+        let rows: Vec<_> = backup.catalog().stretches().iter().map(describe).collect();
+        if rows.is_empty() {
+            return Err(CliError::new(
+                Kind::General,
+                format!("{} has no complete snapshot, so no moment can be restored", self.url),
+            ));
+        }
+        output.rows(&rows)
     }
 }
 

@@ -92,12 +92,20 @@ impl Args {
             Some(path) if path.symlink_metadata().is_ok() => {
                 return Err(CliError::new(Kind::Io, format!("{} exists; remove it, or choose another name", path.display())));
             }
+            Some(path) if !folder_of(path).is_dir() => {
+                return Err(CliError::new(Kind::Io, format!("{} is no local folder", folder_of(path).display())));
+            }
             None if session.is_none() => self.target.check()?,
             _ => output.check_rows()?,
         }
         let moment = self.at.map(Moment::Time).or(self.rev.map(Moment::Revision)).unwrap_or(Moment::Newest);
         let rebuilt = self.source.read(async |backup| backup.rebuild(moment, self.history).await).await?;
-        note(format_args!("read revision {} as of {}", rebuilt.revision, format_time(rebuilt.time)));
+        note(format_args!(
+            "read revision {} as of {}, from history {:x}",
+            rebuilt.revision,
+            format_time(rebuilt.time),
+            rebuilt.history
+        ));
         if let Some(session) = session {
             let prefix = key::bytes(self.prefix.unwrap_or_default());
             return Undo { prefix, deletes_added: self.delete_added, is_dry: self.dry_run, asks: !self.yes }
@@ -113,7 +121,7 @@ impl Args {
 
 /// Writes the file, which gets its name when it is complete and on disk.
 fn write_snapshot(Rebuilt { mut file, revision, time, .. }: Rebuilt, path: &Path, output: &Output) -> Result<(), CliError> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = folder_of(path);
     let mut write = || {
         let mut part = tempfile::Builder::new().suffix(".part").tempfile_in(folder)?;
         file.rewind()?;
@@ -125,6 +133,10 @@ fn write_snapshot(Rebuilt { mut file, revision, time, .. }: Rebuilt, path: &Path
     write().map_err(CliError::of_file(path))?;
     let row = row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time)];
     output.result(&format!("Snapshot saved at {}", path.display()), row)
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 fn parse_time(text: &str) -> Result<Millis, String> {

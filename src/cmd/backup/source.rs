@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use quorate_backup::{Backup, Error, SecretKeys, Store};
+use quorate_backup::{Backup, Error, SecretKeys};
 
 use crate::cmd::support::{
-    backup::progress_bar,
+    backup::{open_store, progress_bar},
     error::{CliError, note},
 };
 
@@ -23,7 +23,7 @@ pub(crate) struct Source {
 impl Source {
     /// Opens the backup, and shows a progress bar while `work` reads it.
     pub(crate) async fn read<T>(&self, work: impl AsyncFnOnce(Backup<'_>) -> Result<T, Error>) -> Result<T, CliError> {
-        let (keys, store, bar) = (SecretKeys::read(&self.identity)?, Store::open(&self.url, false)?, progress_bar("Downloading"));
+        let (keys, store, bar) = (SecretKeys::read(&self.identity)?, open_store(&self.url, false)?, progress_bar("Downloading"));
         let warn = |text| bar.suspend(|| note(format_args!("Warning: {text}")));
         let progress = |bytes, total| {
             bar.set_length(total);

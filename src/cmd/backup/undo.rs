@@ -14,6 +14,7 @@ use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
     response_op::Response,
 };
+use quorate_proto::mvccpb::KeyValue;
 
 use crate::cmd::support::{
     backup::path_of,
@@ -75,7 +76,7 @@ impl Undo {
             let then = saved.next_if_eq(&&key).map_or(Ok(None), |key| keys.get(key))?;
             if then.is_none() && !self.deletes_added {
                 added += 1;
-            } else if now.as_ref().map(|kv| &kv.value) != then.as_ref().map(|kv| &kv.value) {
+            } else if now.as_ref().map(contents) != then.as_ref().map(contents) {
                 // A copy, so that the page of the scan is not kept.
                 changes.push((Bytes::copy_from_slice(&key), now.as_ref().map_or(0, |kv| kv.mod_revision)));
                 text_diff::print_change(output, &mut list, key, [now, then].map(|kv| Some(kv?.value)), false)?;
@@ -87,6 +88,11 @@ impl Undo {
         }
         Ok(changes)
     }
+}
+
+/// What is compared. A lease may have been replaced by another one.
+fn contents(kv: &KeyValue) -> (&Bytes, bool) {
+    (&kv.value, kv.lease != 0)
 }
 
 fn agrees(question: &str) -> io::Result<bool> {

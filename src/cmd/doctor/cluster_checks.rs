@@ -169,6 +169,7 @@ fn lag(view: &View, members: &[Facts]) -> Verdict {
 }
 
 fn hashes(view: &View, members: &[Facts]) -> Verdict {
+    const DIFFERS: &str = "Save a snapshot of each member. Then replace the one that differs from the majority.";
     let answers = members.iter().filter_map(|member| Some((&member.name, member.hash.as_ref()?)));
     let hashes: Vec<_> = answers.clone().filter_map(|(name, hash)| Some((name, hash.as_ref().ok()?))).collect();
     // Hashes are comparable only after the same compaction.
@@ -177,13 +178,18 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
     if distinct.len() > compactions.len() {
         let each: Vec<_> = hashes.iter().map(|(name, hash)| format!("{name} has {}", hash.hash)).collect();
         return Verdict::ok(format!("the data differs at revision {}: {}", hashes[0].1.hash_revision, each.join(", ")))
-            .critical_if(true, "Save a snapshot of each member. Then replace the one that differs from the majority.");
+            .critical_if(true, DIFFERS);
     }
     if let Some((name, Err(error))) =
         answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("DataLoss")))
     {
         return Verdict::ok(format!("{name}: {error}"))
             .critical_if(true, "Its data is damaged. Run `quorate member repair NAME`.");
+    }
+    if let Some((name, _)) = answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("future revision")))
+    {
+        return Verdict::ok(format!("the data differs: {name} lacks a revision that another member has"))
+            .critical_if(true, DIFFERS);
     }
     if let Some(failure) = answers.into_iter().find_map(|(name, hash)| Some(format!("{name}: {}", hash.as_ref().err()?))) {
         return Verdict::unknown(&failure, "Run again when all voters are healthy, as a user with the role root.");

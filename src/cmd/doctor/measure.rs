@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, LeaseRevokeRequest, StatusRequest};
+use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, LeaseRevokeRequest, RangeRequest, StatusRequest};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
@@ -87,9 +87,16 @@ pub(crate) async fn member(client: &Client, global: &Global, view: &View, member
     facts
 }
 
-/// Asks the members for their hashes at a revision that all of them have.
+/// Asks the members for their hashes at a revision that all of them must have.
 pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
-    let revision = members.iter().map(|(_, facts)| facts.status.revision).min().unwrap_or(0);
+    // After a linearizable read, a member has each revision that another one had before, unless their data differs.
+    let read = RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
+    let reads = members
+        .iter()
+        .map(|(client, _)| client.call(Retry::AtMostOnce, read.clone(), async |to, read| to.kv().range(read).await));
+    let are_current = join_all(reads).await.iter().all(Result::is_ok);
+    let revisions = members.iter().map(|(_, facts)| facts.status.revision);
+    let revision = if are_current { revisions.max() } else { revisions.min() }.unwrap_or(0);
     let hashing = members.into_iter().map(async |(client, facts)| {
         let deadline = Some(client.deadline() + HASH_TIME);
         let hash = client.call_until(deadline, Retry::AtMostOnce, HashKvRequest { revision }, async |connection, request| {

@@ -142,9 +142,14 @@ fn next_step(view: &View, findings: &[Finding]) -> String {
         let member = member.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
         return format!("stop no member now ({member}{}). {}", verdict.evidence, verdict.remedy.as_deref().unwrap_or_default());
     }
+    let unasked = view.members.iter().find(|member| member.status().is_none());
     // The leader comes last, so that it changes only once.
     match etcd_members(view).min_by_key(|(member, _)| view.leader() == Some(member.id)) {
         Some((member, _)) => format!("stop etcd on {}, and start Quorate there with the same flags.", member.name),
+        // With users, a learner accepts no login.
+        None if let Some(member) = unasked.filter(|_| overview::etcd_mode(view).is_some()) => {
+            format!("make sure that {} runs Quorate; it cannot be asked. Then run `quorate migrate finish`.", member.title())
+        }
         None if overview::etcd_mode(view).is_some() => "run `quorate migrate finish` when you are sure to stay.".to_owned(),
         None => "none. All members run Quorate, and the cluster is not in etcd mode.".to_owned(),
     }

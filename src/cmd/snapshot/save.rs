@@ -7,7 +7,7 @@ use tokio::time::timeout_at;
 use tonic::Response;
 
 use crate::cmd::support::{
-    backup::{object_at, one_path, progress_bar},
+    backup::{object_at, one_path, progress_bar, restrict_new_files},
     client::{Client, Retry},
     context::Context,
     error::{CliError, Kind},
@@ -48,6 +48,7 @@ impl Args {
 /// Like [`save`], where `path` may be a URL. Only a complete and checked file is uploaded.
 async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliError> {
     let Some((store, name)) = object_at(path)? else { return save(context, path).await };
+    restrict_new_files();
     let folder = tempfile::tempdir().map_err(quorate_backup::Error::Scratch)?;
     let local = folder.path().join("snapshot.db");
     let version = save(context, &local).await?;

@@ -3,7 +3,7 @@
 use super::error::{CliError, Kind};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use percent_encoding::percent_decode_str;
-use quorate_backup::{Error, Millis, Store, scratch_file};
+use quorate_backup::{Error, Store, scratch_file};
 use quorate_core::offline::backup::BackupError;
 use std::{
     ffi::OsString,
@@ -18,12 +18,42 @@ pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliE
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
 }
 
+/// Opens the place of a backup. With `create`, a local folder is created.
+pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
+    let family =
+        [("s3:", "AWS_"), ("gs:", "GOOGLE_"), ("az:", "AZURE_")].into_iter().find(|(scheme, _)| place.starts_with(scheme));
+    // `object_store` 0.14.2 panics if it cannot make a request from such values.
+    for (name, value) in std::env::vars_os() {
+        let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
+        let is_url = || value.parse::<http::Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        let problem = match family {
+            Some((_, prefix)) if !name.starts_with(prefix) || value.starts_with('{') => continue,
+            Some(_) if value.trim() != value || value.contains(char::is_control) => "has a line break or spaces at an end",
+            Some(_)
+                if (name.ends_with("_ENDPOINT") && !name.contains("_USE_")
+                    || name.contains("_ENDPOINT_URL") && !name.contains("IGNORE"))
+                    && !is_url() =>
+            {
+                "is no URL that begins with http:// or https://"
+            }
+            _ => continue,
+        };
+        return Err(CliError::bad_args(format!("the variable {name} {problem}")));
+    }
+    Ok(Store::open(place, create)?)
+}
+
+/// Makes new files readable only by this user. `object_store` has no setting for that.
+pub(crate) fn restrict_new_files() {
+    rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
+}
+
 /// Returns the store and the name of the object, if the argument is a URL.
 pub(crate) fn object_at(path: &Path) -> Result<Option<(Store, String)>, CliError> {
     let Some(url) = path.to_str().filter(|text| Store::is_url(text)) else { return Ok(None) };
     match url.rsplit_once('/') {
         Some((folder, name)) if !name.is_empty() && !folder.ends_with(":/") => {
-            Ok(Some((Store::open(folder, false)?, percent_decode_str(name).decode_utf8_lossy().into())))
+            Ok(Some((open_store(folder, false)?, percent_decode_str(name).decode_utf8_lossy().into())))
         }
         _ => Err(CliError::bad_args(format!("{url} names no object; add a name, as in s3://bucket/backup.db"))),
     }
@@ -43,10 +73,6 @@ pub(crate) async fn with_file<T>(path: PathBuf, work: impl FnOnce(PathBuf) -> Re
 /// Returns a path for a temporary file that has no name.
 pub(crate) fn path_of(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
-}
-
-pub(crate) fn now() -> Millis {
-    jiff::Timestamp::now().as_millisecond()
 }
 
 impl From<Error> for CliError {

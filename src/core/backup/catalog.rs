@@ -11,12 +11,14 @@ use std::{
 
 use crate::{
     error::{Error, Result},
-    object::{Millis, Object, format_time},
+    object::{Millis, Object, format_time, now},
     store::Store,
 };
 
 /// If nothing was recorded for longer, the revisions at the times in between are unknown.
-pub(crate) const UNRECORDED_MILLIS_MAX: Millis = 5000;
+pub const UNRECORDED_MILLIS_MAX: Millis = 5000;
+/// A later time is from a wrong clock.
+pub const CLOCK_SKEW_MILLIS_MAX: Millis = 60_000;
 
 /// The moment to restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +81,10 @@ impl Catalog {
     pub async fn read(store: &Store) -> Result<Self> {
         let mut catalog = Self::default();
         let add = |name: &str, bytes| match Object::parse(name) {
-            Some(object) => Ok(catalog.add(object, bytes)),
+            Some(object) => {
+                catalog.add(object, bytes);
+                Ok(())
+            }
             None if Object::is_of_newer_format(name) => Err(Error::NewerFormat(name.into())),
             None => Ok(()),
         };
@@ -125,51 +130,80 @@ impl Catalog {
         })
     }
 
-    /// The newest segment and those before it, backwards.
-    pub fn newest_segments(&self) -> impl Iterator<Item = &Object> {
-        successors(self.segments.iter().max_by_key(|segment| segment.ended), |Object { run, number, .. }| {
+    /// The newest segment that is not from the future, and those before it, backwards.
+    pub fn newest_segments(&self, now: Millis) -> impl Iterator<Item = &Object> {
+        let past = self.segments.iter().filter(|segment| segment.ended <= now + CLOCK_SKEW_MILLIS_MAX);
+        successors(past.max_by_key(|segment| segment.ended), |Object { run, number, .. }| {
             self.segment(if *number == run.fork { run.parent } else { run.id }, number.checked_sub(1)?)
         })
     }
 
+    /// Whether a segment is on the chain of any snapshot.
+    pub fn can_restore(&self, segment: &Object) -> bool {
+        self.snapshots
+            .iter()
+            .rev()
+            .any(|snapshot| self.chain(snapshot).any(|other| (other.run, other.number) == (segment.run, segment.number)))
+    }
+
     /// Returns `None` if the history has no objects.
     pub(crate) fn goal(&self, moment: Moment, history: Option<u64>) -> Option<Goal> {
-        let of = |history: Option<u64>| self.objects().filter(move |object| history.is_none_or(|id| id == object.run.history));
-        let newest = Some(of(history).max_by_key(|object| object.ended)?.run.history);
+        let newest = self
+            .objects()
+            .filter(|object| history.is_none_or(|id| id == object.run.history))
+            .max_by_key(|object| object.ended)?;
         Some(match moment {
             Moment::Revision(revision) => Goal { moment, history, revision, time: 0 },
             Moment::Time(time) => Goal { moment, history, revision: 0, time },
-            Moment::Newest => {
-                let (revision, time) = of(newest).map(|object| (object.last, object.ended)).max()?;
-                Goal { moment, history: newest, revision, time }
-            }
+            Moment::Newest => Goal { moment, history: Some(newest.run.history), revision: newest.last, time: newest.ended },
         })
     }
 
+    /// Fails with [`Error::Ambiguous`] if the goal may name different data. Damage does not make it unique.
+    pub(crate) fn check_unique(&self, goal: &Goal) -> Result<()> {
+        let allowed = || self.objects().filter(|object| goal.history.is_none_or(|id| id == object.run.history));
+        // For each history its cluster, and its lowest and highest revision and time.
+        let mut histories = BTreeMap::new();
+        for Object { run, last, ended, .. } in allowed() {
+            let (_, low, high) = histories.entry(run.history).or_insert((run.cluster, [*last, *ended], [*last, *ended]));
+            (*low, *high) = ([low[0].min(*last), low[1].min(*ended)], [high[0].max(*last), high[1].max(*ended)]);
+        }
+        histories
+            .retain(|_, (_, low, high)| (low[0]..=high[0]).contains(&goal.revision) || (low[1]..=high[1]).contains(&goal.time));
+        // Two processes that start at once begin a history each. Both follow one cluster at the same time.
+        let differ = |one: &(u64, [i64; 2], [i64; 2])| histories.values().any(|other| one.0 != other.0 || one.2[1] < other.1[1]);
+        if histories.values().any(differ) {
+            let names: Vec<_> =
+                histories.iter().map(|(id, (_, _, high))| format!("{id:x} (until {})", format_time(high[1]))).collect();
+            return Err(Error::Ambiguous(format!("choose one with --history: {}", names.join(", "))));
+        }
+        // A process that was cut off may continue on a restored cluster, after another one has recorded more of the old.
+        let holders: Vec<_> = allowed().filter(|it| !it.is_snapshot && (it.first..=it.last).contains(&goal.revision)).collect();
+        let is_later = |one: &&Object, other: &&Object| one.run.history == other.run.history && one.began > other.ended;
+        if matches!(goal.moment, Moment::Revision(_))
+            && holders.iter().any(|one| holders.iter().any(|other| is_later(one, other)))
+        {
+            let times: Vec<_> = holders.iter().map(|segment| format_time(segment.ended)).collect();
+            return Err(Error::Ambiguous(format!("it was recorded shortly before {}; use --at", times.join(" and "))));
+        }
+        Ok(())
+    }
+
     /// Returns the newest snapshot from which the goal can be reached, and how many segments that takes.
-    ///
-    /// # Errors
-    /// [`Error::Ambiguous`] if several histories have the moment.
-    pub(crate) fn plan(&self, goal: &Goal) -> Result<Option<(Object, usize)>> {
-        let mut plans = BTreeMap::new();
-        for snapshot in self.snapshots_before(goal) {
-            if !plans.contains_key(&snapshot.run.history) {
-                let ends = [snapshot].into_iter().chain(self.chain(snapshot));
-                let mut ends = ends.map(|end| (end.last.max(snapshot.last), end.ended.max(snapshot.ended)));
-                if let Some(count) = ends.position(|(revision, time)| revision >= goal.revision && time >= goal.time) {
-                    plans.insert(snapshot.run.history, (*snapshot, count));
+    pub(crate) fn plan(&self, goal: &Goal) -> Option<(Object, usize)> {
+        self.snapshots_before(goal).into_iter().find_map(|snapshot| {
+            let (mut revision, mut time) = (snapshot.last, snapshot.ended);
+            for (count, end) in [snapshot].into_iter().chain(self.chain(snapshot)).enumerate() {
+                if matches!(goal.moment, Moment::Time(_)) && goal.time < end.began && end.began - time > UNRECORDED_MILLIS_MAX {
+                    break;
+                }
+                (revision, time) = (revision.max(end.last), time.max(end.ended));
+                if revision >= goal.revision && time >= goal.time {
+                    return Some((*snapshot, count));
                 }
             }
-        }
-        // Two processes that start at once begin a history each. Both follow one cluster at the same time.
-        let times = |history| self.objects().filter(move |object| object.run.history == history).map(|object| object.ended);
-        let (began, ended) = (plans.keys().map(|id| times(*id).min()).max(), plans.keys().map(|id| times(*id).max()).min());
-        let best = plans.values().max_by_key(|(snapshot, _)| snapshot.ended).copied();
-        if began > ended || best.is_some_and(|(best, _)| plans.values().any(|(other, _)| other.run.cluster != best.run.cluster)) {
-            let describe = |id: &u64| format!("{id:x} (until {})", format_time(times(*id).max().unwrap_or_default()));
-            return Err(Error::Ambiguous(plans.keys().map(describe).collect::<Vec<_>>().join(", ")));
-        }
-        Ok(best)
+            None
+        })
     }
 
     /// The snapshots that do not lie after the goal, the best first.
@@ -195,6 +229,14 @@ impl Catalog {
             Moment::Time(time) => format!("the time {}", format_time(time)),
             Moment::Newest => format!("the newest moment, revision {},", goal.revision),
         };
+        let is_within = |stretch: &Stretch| {
+            stretch.kind == StretchKind::WithoutTimes && (stretch.times[0]..stretch.times[1]).contains(&goal.time)
+        };
+        if let Some(Stretch { revisions: [from, to], .. }) = self.stretches().into_iter().find(is_within) {
+            return format!(
+                "no process followed the cluster at {moment}, so only --rev can name the revisions from {from} to {to}"
+            );
+        }
         let reaches = |object: &&Object| {
             goal.history.is_none_or(|id| id == object.run.history) && object.last >= goal.revision && object.ended >= goal.time
         };
@@ -209,8 +251,13 @@ impl Catalog {
             None if self.snapshots.iter().any(|snapshot| snapshot.run.history == after.run.history) => None,
             None => has_begun(after).then(|| self.missing(after, None)),
         });
-        missing
-            .map_or_else(|| format!("{moment} is not in the backup"), |missing| format!("{moment} cannot be restored: {missing}"))
+        match missing {
+            Some(missing) => format!("{moment} cannot be restored: {missing}"),
+            None if after.is_none() && (0..CLOCK_SKEW_MILLIS_MAX).contains(&(now() - goal.time)) => {
+                format!("{moment} is not in the backup yet; a running backup uploads it within 30 s")
+            }
+            None => format!("{moment} is not in the backup"),
+        }
     }
 
     /// Names the segment at which the chain of a snapshot ends early, if there is one.
@@ -245,7 +292,9 @@ impl Catalog {
             let distance = if goal.time == 0 { revision.abs_diff(goal.revision) } else { time.abs_diff(goal.time) };
             (goal.time == 0 && goal.history.is_some_and(|id| id != *history), distance, Reverse(*time))
         };
-        ends.min_by_key(distance).map_or("no moment can be restored".into(), |(_, revision, time)| nearest_text(revision, time))
+        ends.min_by_key(distance).map_or("no moment can be restored".into(), |(_, revision, time)| {
+            format!("the nearest moment that can be restored is revision {revision} (--at {})", format_time(time))
+        })
     }
 
     /// Returns the stretches that can be restored and those between them, oldest first.
@@ -295,8 +344,4 @@ impl Catalog {
         left.extend(passed);
         left.sort_by_key(|snapshot| snapshot.ended);
     }
-}
-
-pub(crate) fn nearest_text(revision: i64, time: Millis) -> String {
-    format!("the nearest moment that can be restored is revision {revision} (--at {})", format_time(time))
 }

@@ -28,7 +28,7 @@ pub enum Error {
     Damaged { object: Box<Object>, problem: String },
     #[error("{0} is encrypted to another key; give the file with its secret key as --identity")]
     WrongKey(Box<Object>),
-    #[error("several histories have this moment, because the cluster was restored or replaced; choose one with --history: {0}")]
+    #[error("this moment may name different data, because the cluster may have been restored or replaced; {0}")]
     Ambiguous(String),
     /// A moment cannot be restored. `nearest` is a sentence that names one that can.
     #[error("{problem}; {nearest}")]

@@ -25,6 +25,8 @@
 //! | [`Catalog`] | what the names reveal: the moments, the gaps, and what may be pruned |
 //! | [`Backup`] | rebuilds the database of a [`Moment`], and verifies all objects |
 
+#![expect(clippy::disallowed_methods, reason = "a backup has times and random names, and is no part of the replicated state")]
+
 mod catalog;
 mod encryption;
 mod error;
@@ -39,10 +41,10 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use catalog::{Catalog, Moment, Stretch, StretchKind};
+pub use catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX};
 pub use encryption::{PublicKeys, SecretKeys};
 pub use error::Error;
-pub use object::{Millis, Object, format_time};
+pub use object::{Millis, Object, format_time, now};
 pub use quorate_state::etcd::Users;
 pub use reader::{Backup, Verified};
 pub use recorder::{EventDigest, Recorder};

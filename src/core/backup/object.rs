@@ -8,6 +8,10 @@ pub type Millis = i64;
 /// The beginning of all names of this format.
 const VERSION: &str = "backup1";
 
+pub fn now() -> Millis {
+    jiff::Timestamp::now().as_millisecond()
+}
+
 /// Returns a time as in RFC 3339, in UTC.
 pub fn format_time(time: Millis) -> String {
     jiff::Timestamp::from_millisecond(time).map_or_else(|_| time.to_string(), |time| format!("{time:.3}"))

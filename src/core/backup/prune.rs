@@ -17,8 +17,7 @@ const DELETES_AT_A_TIME: usize = 16;
 
 impl Store {
     /// Keeps all moments from `cutoff` on, and the newest snapshot with its chain. Returns the number of deleted objects.
-    pub async fn prune(&self, cutoff: Millis) -> Result<usize> {
-        let catalog = Catalog::read(self).await?;
+    pub async fn prune(&self, catalog: &Catalog, cutoff: Millis) -> Result<usize> {
         let (snapshots, segments): (Vec<Object>, Vec<Object>) = catalog.unneeded(cutoff).partition(|object| object.is_snapshot);
         let count = snapshots.len() + segments.len();
         // Snapshots go first. If the process is killed then, no chain with a missing segment remains.

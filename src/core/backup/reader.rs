@@ -12,10 +12,10 @@ use quorate_state::etcd::hash_of_file;
 use quorate_storage::bbolt::Database;
 
 use crate::{
-    catalog::{Catalog, Goal, Moment},
+    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment},
     encryption::SecretKeys,
     error::{Error, Result},
-    object::{Millis, Object},
+    object::{Millis, Object, format_time, now},
     replay::{Rebuilt, Replay},
     segment::{self, Entry},
     snapshot::Snapshot,
@@ -60,6 +60,13 @@ impl<'a> Backup<'a> {
         if catalog.objects().chain(&catalog.incomplete).next().is_none() {
             return Err(Error::Empty(store.url().into()));
         }
+        if let Some(object) = catalog.objects().find(|object| is_from_future(object)) {
+            warn(format!(
+                "{} has times in the future, such as {}; a clock is or was wrong",
+                store.url(),
+                format_time(object.ended)
+            ));
+        }
         Ok(Self { store, keys, catalog, warn, progress, bytes: Cell::default() })
     }
 
@@ -73,9 +80,10 @@ impl<'a> Backup<'a> {
     /// [`Error::Unreachable`] names the object and the nearest moment. It never returns an earlier moment instead.
     pub async fn rebuild(mut self, moment: Moment, history: Option<u64>) -> Result<Rebuilt> {
         let goal = self.goal(moment, history)?;
+        self.catalog.check_unique(&goal)?;
         let mut failure: Option<Error> = None;
         loop {
-            let Some((snapshot, count)) = self.catalog.plan(&goal)? else {
+            let Some((snapshot, count)) = self.catalog.plan(&goal) else {
                 let problem = failure.map_or_else(|| self.catalog.problem(&goal), |failure| failure.to_string());
                 return Err(Error::Unreachable { problem, nearest: self.catalog.nearest(&goal) });
             };
@@ -103,10 +111,15 @@ impl<'a> Backup<'a> {
             };
             return Err(Error::Unreachable { problem, nearest: "`quorate backup list` shows what can be restored".into() });
         };
+        let has_others = self.catalog.objects().any(|object| Some(object.run.history) != goal.history);
+        if moment == Moment::Newest && history.is_none() && has_others && self.catalog.objects().any(is_from_future) {
+            let problem = "a wrong clock hides which history is the newest".into();
+            return Err(Error::Unreachable { problem, nearest: "choose one of `quorate backup list` with --history".into() });
+        }
         let newest = self.catalog.objects().map(|object| object.ended).max();
         let is_later = |object: &&Object| Some(object.ended) > newest && history.is_none_or(|id| id == object.run.history);
         if let Some(object) = self.catalog.incomplete.iter().find(is_later).filter(|_| moment == Moment::Newest) {
-            if self.store.is_atomic {
+            if self.store.is_atomic() {
                 return Err(Error::Unreachable { problem: object.incomplete(), nearest: self.catalog.nearest(&goal) });
             }
             (self.warn)(format!("{}; its upload may be unfinished, and the restore ends before it", object.incomplete()));
@@ -169,16 +182,23 @@ impl<'a> Backup<'a> {
             verified.problems.extend(catalog.missing_segment(snapshot));
         }
         let rest = catalog.segments.iter().filter(|segment| !read.contains(&(segment.run.id, segment.number, segment.attempt)));
+        // A killed prune leaves such segments too, so they are no damage.
+        let lost = rest
+            .clone()
+            .filter(|it| it.first <= it.last && !catalog.segment(it.run.id, it.number).is_some_and(|twin| twin != *it));
+        if let Some((from, to)) = lost.clone().map(|segment| segment.first).min().zip(lost.map(|segment| segment.last).max()) {
+            (self.warn)(format!("segments with revisions between {from} and {to} follow no snapshot, and cannot be restored"));
+        }
         let mut rest = pin!(self.segments(rest));
         while let Some((_, entries)) = rest.next().await {
             verified.note(entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))))?;
         }
         for object in &catalog.incomplete {
-            if self.store.is_atomic { verified.problems.push(object.incomplete()) } else { (self.warn)(object.incomplete()) }
+            if self.store.is_atomic() { verified.problems.push(object.incomplete()) } else { (self.warn)(object.incomplete()) }
         }
         match catalog.goal(Moment::Newest, None) {
-            Some(goal) if catalog.plan(&goal)?.is_none() && verified.problems.is_empty() => {
-                verified.problems.push(catalog.problem(&goal))
+            Some(goal) if catalog.plan(&goal).is_none() && verified.problems.is_empty() => {
+                verified.problems.push(catalog.problem(&goal));
             }
             None => verified.problems.push("no object is complete".into()),
             _ => {}
@@ -233,7 +253,7 @@ impl<'a> Backup<'a> {
         let download = move |segment: &'s Object| async move { (segment, self.download(segment, spool()).await) };
         let downloads = stream::iter(segments).map(download);
         let unpack = |(segment, stored): (&'s Object, Result<Spool>)| {
-            (segment, stored.and_then(|stored| segment::unpack(*segment, stored, &self.keys)))
+            (segment, stored.and_then(|stored| segment::unpack(*segment, stored, &self.keys)).map_err(as_damage))
         };
         downloads.buffered(DOWNLOADS_AT_A_TIME).map(unpack)
     }
@@ -261,5 +281,17 @@ impl Verified {
             other => other?,
         }
         Ok(())
+    }
+}
+
+fn is_from_future(object: &Object) -> bool {
+    object.ended > now() + CLOCK_SKEW_MILLIS_MAX
+}
+
+/// All objects of a history have the same keys, and its snapshot is opened first.
+fn as_damage(error: Error) -> Error {
+    match error {
+        Error::WrongKey(segment) => segment.damaged("it is changed, or encrypted to another key"),
+        other => other,
     }
 }

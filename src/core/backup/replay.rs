@@ -11,7 +11,10 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
+use quorate_proto::{
+    authpb::User,
+    mvccpb::{Event, KeyValue, event::EventType},
+};
 use quorate_state::etcd::{AddRecord, EtcdFileError, Unversioned, Users, advance, for_each_record};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
@@ -19,9 +22,9 @@ use quorate_storage::{
 };
 
 use crate::{
-    catalog::{Moment, UNRECORDED_MILLIS_MAX, nearest_text},
+    catalog::Moment,
     error::{Error, Result},
-    object::{Millis, Object, format_time},
+    object::{Millis, Object},
     segment::{Content, Entry, Hash, Poll, frames, write_frame},
     snapshot::Snapshot,
     store::scratch_file,
@@ -37,6 +40,7 @@ pub struct Rebuilt {
     pub file: File,
     pub revision: i64,
     pub time: Millis,
+    pub history: u64,
     /// The TTL of each lease, in seconds.
     pub leases: BTreeMap<i64, i64>,
 }
@@ -52,8 +56,6 @@ pub(crate) struct Replay {
     /// The revision and time that are reached.
     revision: i64,
     time: Millis,
-    /// The time of the first entry after the moment.
-    passed: Option<Millis>,
     /// Whether the first poll after the moment is applied.
     is_polled: bool,
     has_all_ttls: bool,
@@ -64,6 +66,8 @@ pub(crate) struct Replay {
     attached: HashMap<Bytes, i64>,
     /// The newest users with passwords.
     passwords: Users,
+    /// Those of earlier entries. A user of the moment may be removed before the next download.
+    earlier_users: HashMap<Bytes, User>,
     hashes: Vec<Hash>,
 }
 
@@ -89,12 +93,12 @@ impl Replay {
             event_bytes: 0,
             revision: base.last,
             time: base.ended,
-            passed: None,
             is_polled: false,
             has_all_ttls: true,
             ttls: state.leases.clone().into_iter().collect(),
             attached,
             passwords: state.users.clone(),
+            earlier_users: HashMap::new(),
             state,
             hashes: Vec::new(),
         })
@@ -115,7 +119,10 @@ impl Replay {
                 Content::Hash(hash) if hash.revision >= self.base.last && hash.compact_revision >= self.base_compact => {
                     self.hashes.push(hash);
                 }
-                Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => self.passwords = users,
+                Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => {
+                    let earlier = std::mem::replace(&mut self.passwords, users).users;
+                    self.earlier_users.extend(earlier.into_iter().map(|user| (user.name.clone(), user)));
+                }
                 Content::Hash(_) | Content::Passwords(_) => {}
             }
         }
@@ -131,9 +138,7 @@ impl Replay {
             Moment::Time(last) => time > last,
             Moment::Newest => false,
         };
-        if is_after {
-            self.passed.get_or_insert(time);
-        } else {
+        if !is_after {
             (self.revision, self.time) = (self.revision.max(revision), self.time.max(time));
         }
         !is_after
@@ -193,14 +198,8 @@ impl Replay {
 
     /// Writes the database. `warn` is told what is not exact.
     pub(crate) fn finish(mut self, warn: &dyn Fn(String)) -> Result<Rebuilt> {
-        match (self.moment, self.passed) {
-            (Moment::Revision(revision), _) => self.revision = revision,
-            (Moment::Time(time), Some(next)) if time > self.time && next - self.time > UNRECORDED_MILLIS_MAX => {
-                let (from, to) = (format_time(self.time), format_time(next));
-                let problem = format!("nothing was recorded between {from} and {to}, so only --rev can name a moment in between");
-                return Err(Error::Unreachable { problem, nearest: nearest_text(self.revision, self.time) });
-            }
-            _ => {}
+        if let Moment::Revision(revision) = self.moment {
+            self.revision = revision;
         }
         self.settle_leases(warn);
         self.settle_users(warn);
@@ -216,7 +215,7 @@ impl Replay {
         })?;
         let digest = writer.into_inner().map_err(io::Error::from)?.digest();
         (&file).write_all(&digest)?;
-        Ok(Rebuilt { file, revision: self.revision, time: self.time, leases: self.state.leases })
+        Ok(Rebuilt { file, revision: self.revision, time: self.time, history: self.base.run.history, leases: self.state.leases })
     }
 
     /// Gives each lease its TTL. The lease of a key exists, even if it ended before the poll.
@@ -233,17 +232,21 @@ impl Replay {
     /// Gives each user its password.
     fn settle_users(&mut self, warn: &dyn Fn(String)) {
         if self.lacks_passwords() {
-            warn("the backup ends before the passwords of the last change of users were read; new users have no password, and a changed password is the old one".into());
+            warn("the passwords after the last change of users were not recorded; a changed one is the old one".into());
         }
         let (users, exact) = (&mut self.state.users, std::mem::take(&mut self.passwords));
         if users.revision == exact.revision {
             *users = Users { is_enabled: users.is_enabled, ..exact };
             return;
         }
-        let mut exact: HashMap<_, _> = exact.users.into_iter().map(|user| (user.name.clone(), user)).collect();
+        self.earlier_users.extend(exact.users.into_iter().map(|user| (user.name.clone(), user)));
         for user in &mut users.users {
-            if let Some(known) = exact.remove(&user.name) {
-                (user.password, user.options) = (known.password, known.options);
+            match self.earlier_users.remove(&user.name) {
+                Some(known) => (user.password, user.options) = (known.password, known.options),
+                None => warn(format!(
+                    "the password of the user {:?} was not recorded; set a new one",
+                    String::from_utf8_lossy(&user.name)
+                )),
             }
         }
     }

@@ -8,6 +8,7 @@ use std::{
     fs::{DirBuilder, File},
     io::{self, Read, Seek, Write},
     os::unix::fs::DirBuilderExt,
+    path::PathBuf,
     sync::Arc,
     time::Duration,
 };
@@ -67,15 +68,13 @@ pub struct Store {
     retrying: Arc<dyn ObjectStore>,
     /// For puts. In some stores, a put that is cut off deletes what its repetition has written.
     once: Arc<dyn ObjectStore>,
-    /// Whether an object appears only when it is complete. That is known only of local folders.
-    pub(crate) is_atomic: bool,
+    folder: Option<PathBuf>,
 }
 
 impl Store {
-    /// Whether a text is a URL, and not a local path.
+    /// Whether a text is meant as a URL. A mistyped one must not become a local folder.
     pub fn is_url(text: &str) -> bool {
-        text.split_once("://")
-            .is_some_and(|(scheme, _)| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()))
+        text.contains("://") || ["s3:", "gs:", "az:"].iter().any(|scheme| text.starts_with(scheme))
     }
 
     /// Prepares the client, with the credentials in the environment. With `create`, a local folder is created.
@@ -84,13 +83,16 @@ impl Store {
     /// If the URL or the settings in the environment are malformed, or the local folder does not exist.
     pub fn open(place: &str, create: bool) -> Result<Self> {
         let failed = |problem: &dyn Display| Error::Store { url: place.into(), problem: problem.to_string() };
-        let unknown = || Error::Url(place.into());
+        // A password is not repeated.
+        let unknown = || Error::Url(place.rsplit_once('@').map_or(place.into(), |(_, rest)| format!("…@{rest}")));
         let url = Self::is_url(place).then(|| Url::parse(place).map_err(|_| unknown())).transpose()?;
         if let Some(url) = url.as_ref().filter(|url| url.scheme() != "file") {
             let is_plain = url.has_host() && url.query().is_none() && url.fragment().is_none() && url.password().is_none();
-            let client = |retries| remote(url, retries).filter(|_| is_plain).ok_or_else(unknown)?.map_err(|error| failed(&error));
+            let client = |retries| {
+                remote(url, retries).filter(|_| is_plain).ok_or_else(unknown)?.map_err(|error| failed(&with_root_cause(&error)))
+            };
             let prefix = Path::from_url_path(url.path()).map_err(|error| failed(&error))?;
-            return Ok(Self { url: place.into(), prefix, retrying: client(RETRIES)?, once: client(0)?, is_atomic: false });
+            return Ok(Self { url: place.into(), prefix, retrying: client(RETRIES)?, once: client(0)?, folder: None });
         }
         let folder = url.map_or_else(|| Ok(place.into()), |url| url.to_file_path()).map_err(|()| unknown())?;
         if create {
@@ -98,8 +100,13 @@ impl Store {
         }
         // The library's own error hides the cause.
         folder.read_dir().map_err(|error| failed(&error))?;
-        let files = Arc::new(LocalFileSystem::new_with_prefix(folder).map_err(|error| failed(&error))?.with_fsync(true));
-        Ok(Self { url: place.into(), prefix: Path::default(), retrying: files.clone(), once: files, is_atomic: true })
+        let files = Arc::new(LocalFileSystem::new_with_prefix(&folder).map_err(|error| failed(&error))?.with_fsync(true));
+        Ok(Self { url: place.into(), prefix: Path::default(), retrying: files.clone(), once: files, folder: Some(folder) })
+    }
+
+    /// Whether an object appears only when it is complete. That is known only of local folders.
+    pub(crate) fn is_atomic(&self) -> bool {
+        self.folder.is_some()
     }
 
     pub fn url(&self) -> &str {
@@ -108,6 +115,18 @@ impl Store {
 
     /// Calls `each` with the name and size of each object directly below the prefix, in any order.
     pub(crate) async fn list(&self, mut each: impl FnMut(&str, u64) -> Result<()>) -> Result<()> {
+        if let Some(folder) = &self.folder {
+            // The library would enter subfolders, and fail at one such as `lost+found`.
+            let failed = |error: io::Error| Error::Store { url: self.url.clone(), problem: error.to_string() };
+            let mut files = tokio::fs::read_dir(folder).await.map_err(failed)?;
+            while let Some(file) = files.next_entry().await.map_err(failed)? {
+                match file.metadata().await {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    found => each(&file.file_name().to_string_lossy(), found.map_err(failed)?.len())?,
+                }
+            }
+            return Ok(());
+        }
         let mut listing = self.retrying.list(Some(&self.prefix));
         while let Some(found) = self.limited(0, async { listing.next().await.transpose() }).await? {
             if let Some(name) = found.location.filename().filter(|name| self.path(name) == found.location) {

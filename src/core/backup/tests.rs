@@ -6,7 +6,7 @@ use quorate_proto::mvccpb::{Event, KeyValue};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    catalog::{Catalog, Moment, StretchKind},
+    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, StretchKind},
     encryption::{PublicKeys, SecretKeys},
     object::{Millis, Object, Run},
     recorder::{EventDigest, Recorder},
@@ -21,7 +21,7 @@ fn catalog(objects: impl IntoIterator<Item = Object>) -> Catalog {
 }
 
 fn is_restorable(catalog: &Catalog, time: Millis) -> bool {
-    catalog.goal(Moment::Time(time), None).is_some_and(|goal| !matches!(catalog.plan(&goal), Ok(None)))
+    catalog.goal(Moment::Time(time), None).is_some_and(|goal| catalog.plan(&goal).is_some())
 }
 
 /// Processes that start, fork, take snapshots and die. The revision is the time.
@@ -83,6 +83,43 @@ fn list_shows_exactly_the_times_that_can_be_restored() {
             assert!(!(has(StretchKind::Gap, 1) && is_restorable(&catalog, time)), "seed {seed}, time {time}");
         }
     }
+}
+
+/// A run with a snapshot, and then one segment for each revision and its time.
+fn run(run: Run, moments: &[(i64, Millis)]) -> Vec<Object> {
+    let segment =
+        |(number, &(last, ended))| Object { run, number, first: last, last, began: ended - 1, ended, ..Object::default() };
+    let segments: Vec<_> = (run.fork..).zip(moments).map(segment).collect();
+    [vec![Object { is_snapshot: true, ..segments[0] }], segments].concat()
+}
+
+#[test]
+fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
+    let first = Run { id: 1, history: 1, ..Run::default() };
+    let is_unique = |objects: &[Object], revision| {
+        let catalog = catalog(objects.iter().copied());
+        catalog.check_unique(&catalog.goal(Moment::Revision(revision), None).unwrap()).is_ok()
+    };
+    let (old, other) = (run(first, &[(2, 10), (3, 20), (4, 30)]), Run { id: 2, history: 2, ..first });
+    assert!(is_unique(&[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(), 3));
+    let mut restored = [old, run(other, &[(2, 50), (3, 60), (4, 70), (5, 80)])].concat();
+    restored.retain(|object| object.ended != 60);
+    assert!(!is_unique(&restored, 3) && is_unique(&restored, 5));
+
+    // The first process was cut off, and continues on the restored cluster.
+    let forked = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 20), (4, 30)]);
+    let branches = [run(first, &[(2, 10), (3, 90)]), forked].concat();
+    assert!(!is_unique(&branches, 3));
+    let catalog = catalog(branches);
+    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest, None).unwrap()).unwrap().0.run, first);
+}
+
+#[test]
+fn time_at_which_no_process_followed_is_refused() {
+    let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
+    assert!(is_restorable(&catalog, 3000) && !is_restorable(&catalog, 4001) && is_restorable(&catalog, 20_000));
+    assert!(catalog.problem(&catalog.goal(Moment::Time(4001), None).unwrap()).ends_with("the revisions from 3 to 9"));
+    assert_eq!(catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next().unwrap().last, 3);
 }
 
 #[test]

@@ -65,9 +65,22 @@ pub struct EtcdLog {
     pub start: LogPoint,
     /// The entries after `start`, in order and without gaps.
     pub entries: Vec<EtcdEntry>,
-    /// The changes of membership and the v2 requests after `snapshot`, up to `start`. etcd 3.4 and 3.5
+    /// The changes of members and the v2 requests after `snapshot`, up to `start`. etcd 3.4 and 3.5
     /// apply them again at each start.
     pub replayed: Vec<EtcdEntry>,
+}
+
+impl EtcdEntry {
+    fn may_change_v2_store(&self) -> bool {
+        /// The request by which Quorate and etcd 3.6 publish their name. etcd 3.5 sends a v2 request instead.
+        #[derive(Message)]
+        struct Attributes {
+            #[prost(message, optional, tag = "1301")]
+            set: Option<()>,
+        }
+        let sets_attributes = || Attributes::decode(&self.data[..]).is_ok_and(|request| request.set.is_some());
+        self.kind != 0 || self.data.first() == Some(&V2_REQUEST) || sets_attributes()
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -290,7 +303,7 @@ impl Reading {
                 self.last = entry.index;
                 // The data is copied, because a slice would keep the whole file in memory.
                 let copy = || EtcdEntry { data: Bytes::copy_from_slice(&entry.data), ..entry };
-                let is_replayed = entry.index <= self.applied && (entry.kind != 0 || entry.data.first() == Some(&V2_REQUEST));
+                let is_replayed = entry.index <= self.applied && entry.may_change_v2_store();
                 for (kept, keeps) in [(&mut self.log.entries, entry.index >= self.applied), (&mut self.log.replayed, is_replayed)]
                 {
                     // An entry replaces all earlier ones with its index or a higher one.

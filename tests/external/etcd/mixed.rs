@@ -6,8 +6,8 @@ use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
         CompactionRequest, DeleteRangeRequest, DowngradeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
-        LeaseTimeToLiveRequest, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest, RequestOp,
-        StatusRequest, TxnRequest, request_op::Request,
+        LeaseTimeToLiveRequest, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest, RangeRequest,
+        RequestOp, StatusRequest, TxnRequest, request_op::Request,
     },
 };
 
@@ -237,6 +237,34 @@ async fn each_kind_joins_by_a_snapshot_of_the_other_and_is_removed() {
         cluster.members[1].restart().await;
         assert_eq!(state(&cluster.members).await, before);
     }
+}
+
+/// Regression: etcd 3.5 has the names of members in its log, and those of Quorate were not read from there.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn converted_member_knows_the_name_of_a_member_that_joined_as_quorate() {
+    let mut cluster = Cluster::start_with(&etcd(ETCD_RELEASES[0]).await, 1, &[]).await;
+    let add = MemberAddRequest { peer_ur_ls: vec![cluster.add_extra_member("m2").peer_url()], is_learner: true };
+    cluster.clients().await.cluster.member_add(add).await.unwrap();
+    let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
+    cluster.members[1].set_initial_cluster(&all.join(","), "existing");
+    cluster.members[1].restart().await;
+    cluster.members[0].terminate().await;
+    start(&mut cluster.members[..1], &quorate()).await;
+    let list = command::stdout(&mut command::etcdctl(&cluster.endpoints()[..1], &["member", "list"])).await;
+    assert!(list.contains("started, m2, "), "{list}");
+}
+
+/// Regression: the hashes were compared at the lowest revision. The difference is etcd's issue 18667.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn check_finds_a_member_that_lacks_the_last_revision() {
+    let cluster = Cluster::start_with(&etcd(ETCD_RELEASES[1]).await, 3, &[]).await;
+    let mut clients = cluster.clients().await;
+    write_randomly(&mut clients, 1, 300).await;
+    let compacted = Request::RequestRange(RangeRequest { revision: 2, ..auth::range("k", "") });
+    clients.kv.txn(txn(vec![op(put_op("z", "v")), op(compacted)])).await.unwrap_err();
+    hashes(&cluster.members, 0).await;
+    let Output { status, stdout, .. } = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
+    assert!(status.code() == Some(2) && String::from_utf8(stdout).unwrap().contains("m1 lacks a revision"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

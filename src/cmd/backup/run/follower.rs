@@ -9,7 +9,7 @@ use futures_util::{
     FutureExt, StreamExt,
     future::{Fuse, FusedFuture},
 };
-use quorate_backup::{EventDigest, Millis, Object, PublicKeys, Recorder};
+use quorate_backup::{CLOCK_SKEW_MILLIS_MAX, EventDigest, Millis, Object, PublicKeys, Recorder, UNRECORDED_MILLIS_MAX, now};
 use quorate_proto::{etcdserverpb::StatusRequest, metadata::QUORATE};
 use tokio::time::{Instant, interval, sleep, timeout};
 use tonic::Status;
@@ -21,7 +21,6 @@ use super::{
     uploads::Uploads,
 };
 use crate::cmd::support::{
-    backup::now,
     client::{Client, Connection, RpcError},
     error::{CliError, Kind, note},
     rpc_error,
@@ -36,6 +35,8 @@ const SEGMENT_AGE_MAX: Duration = Duration::from_millis(1300);
 const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 /// Without changes, the pause between segments doubles up to this limit.
 const IDLE_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A watch that was up to date may owe events for this long. A new one may have to search the history.
+const STALL_MAX: Duration = Duration::from_secs(3);
 /// No further poll is made while this many wait for their events.
 const WAITING_POLLS_MAX: usize = 3600;
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
@@ -119,7 +120,8 @@ impl Follower<'_> {
         let (mut hashes, mut downloading) = (pin!(hashes(&connection).fuse()), pin!(Fuse::terminated()));
         let (mut ticks, mut pace) = (interval(TICK), Pace::new());
         // The revision that was complete when the next poll began, and the time at which the last poll began.
-        let (mut known, mut polled_at) = (first.poll.revision, first.began);
+        let (mut known, mut polled_at, mut downloaded_at) = (first.poll.revision, first.began, 0);
+        let mut silence_max = SILENCE_MAX;
         self.record_poll(first, &mut pace)?;
         loop {
             let recorder = self.recorder.as_mut().expect("a connection has a history");
@@ -129,7 +131,7 @@ impl Follower<'_> {
                 biased;
                 change = changes.next() => match change? {
                     Change::Event(revision, event) if revision == last + 1 || (last < revision && revision - 1 <= may_skip_to) => {
-                        recorder.event(event, now())?;
+                        recorder.event(event, pace.now()?)?;
                         pace.has_news = true;
                         continue;
                     }
@@ -141,6 +143,7 @@ impl Follower<'_> {
                 },
                 polled = polls.select_next_some(), if recorder.waiting_polls() < WAITING_POLLS_MAX => {
                     let polled = polled?;
+                    pace.now()?;
                     if polled.cluster != recorder.cluster() || polled.poll.revision < known {
                         return Err(End::History("another cluster has answered".into()));
                     }
@@ -153,7 +156,7 @@ impl Follower<'_> {
                         self.schedule.succeeded(&downloaded);
                         downloaded.upload.into_iter().for_each(|upload| self.uploads.add_snapshot(upload));
                         recorder.passwords(downloaded.users)?;
-                        pace.has_news = true;
+                        (pace.has_news, downloaded_at) = (true, now());
                     }
                     Err(error) => {
                         self.uploads.metrics.failed(format_args!("cannot download a snapshot: {error}"));
@@ -161,18 +164,22 @@ impl Follower<'_> {
                     }
                 },
                 _ = ticks.tick() => {
+                    pace.now()?;
                     if is_behind && changes.last_reply.elapsed() > TICK {
                         changes.ask_progress();
                     }
                     if !is_behind {
-                        pace.caught_up = Instant::now();
-                    } else if changes.last_reply.max(pace.caught_up).elapsed() > SILENCE_MAX {
+                        (pace.caught_up, silence_max) = (Instant::now(), STALL_MAX);
+                    } else if changes.last_reply.max(pace.caught_up).elapsed() > silence_max {
                         return Err(Status::unavailable("the watch has stalled").into());
                     }
                     if downloading.is_terminated() {
+                        if self.uploads.has_lost_objects() {
+                            self.schedule.forget_snapshot();
+                        }
                         if let Some(uploads) = self.schedule.due(self.uploads.can_take_snapshot()) {
                             downloading.set(download(connection.clone(), uploads.then(|| *recorder.place()), self.keys.clone()).fuse());
-                        } else if !is_behind && self.schedule.has_snapshot() && self.stop_at.get().is_some_and(|at| at <= polled_at) {
+                        } else if !is_behind && self.schedule.has_snapshot() && self.stop_at.get().is_some_and(|at| at.max(downloaded_at) <= polled_at) {
                             return Ok(());
                         }
                     }
@@ -223,7 +230,10 @@ impl Follower<'_> {
         let Some(recorder) = self.recorder.as_mut().filter(|recorder| recorder.bytes() > 0) else { return Ok(()) };
         let slot = self.uploads.reserve().await;
         self.schedule.changed_bytes += recorder.bytes();
-        Ok(recorder.seal()?.map_or((), slot))
+        if let Some(segment) = recorder.seal()? {
+            slot(segment);
+        }
+        Ok(())
     }
 }
 
@@ -239,6 +249,7 @@ async fn check_history(connection: &Connection, recorder: &Recorder, first: &Pol
         _ if first.poll.revision < last => {
             return ended(format!("the revision has fallen from {last} to {}", first.poll.revision));
         }
+        _ if first.time + CLOCK_SKEW_MILLIS_MAX < recorder.place().ended => return ended("the clock was set back".into()),
         None => return ended(format!("the cluster has no events left to compare with revision {last} of the backup")),
         Some(oldest) => oldest.first,
     };
@@ -277,12 +288,31 @@ struct Pace {
     idle_pause: Duration,
     /// When no poll was waiting for events.
     caught_up: Instant,
+    /// The last reading of the clock.
+    awake: Millis,
 }
 
 impl Pace {
     fn new() -> Self {
         let now = Instant::now();
-        Self { has_news: false, polled: None, revisions: (0, 0), began: now, idle_pause: Duration::ZERO, caught_up: now }
+        Self {
+            has_news: false,
+            polled: None,
+            revisions: (0, 0),
+            began: now,
+            idle_pause: Duration::ZERO,
+            caught_up: now,
+            awake: quorate_backup::now(),
+        }
+    }
+
+    /// Reads the clock. After a jump, the times of waiting events would be wrong, so the connection ends.
+    fn now(&mut self) -> Result<Millis, Status> {
+        let jump = -std::mem::replace(&mut self.awake, now()) + self.awake;
+        if jump.abs() > UNRECORDED_MILLIS_MAX {
+            return Err(Status::unavailable(format!("this process was paused or the clock was set, by {} s", jump / 1000)));
+        }
+        Ok(self.awake)
     }
 
     /// A segment without changes is sealed too. It shows that the times up to its last poll can be restored.

@@ -23,11 +23,11 @@ mod uploads;
 use std::{cell::Cell, sync::Arc, time::Duration};
 
 use bytesize::ByteSize;
-use quorate_backup::{Catalog, PublicKeys, Recorder, Store, scratch_file};
+use quorate_backup::{Catalog, PublicKeys, Recorder, now, scratch_file};
 use tokio::time::timeout;
 
 use crate::cmd::support::{
-    backup::now,
+    backup::{open_store, restrict_new_files},
     context::Context,
     error::{CliError, Kind, note},
     gotext::parse_duration,
@@ -45,7 +45,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 ///
 /// It runs until SIGINT or SIGTERM, and works with etcd 3.5 and later too. With authentication on, it needs a user with the role
 /// root. Credentials for the store come from the usual variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. TMPDIR needs
-/// space for two snapshots.
+/// space for two snapshots, and 1 GiB for changes while the store fails.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Where to write: a local folder, or a URL that begins with s3://, gs:// or az://
@@ -77,8 +77,9 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (client, keys) = (context.session()?.client, PublicKeys::parse(&self.recipient)?);
         scratch_file()?;
-        let store = Store::open(&self.url, true)?;
-        let recorder = Recorder::resume(keys.clone(), Catalog::read(&store).await?.newest_segments(), now());
+        restrict_new_files();
+        let store = open_store(&self.url, true)?;
+        let recorder = Recorder::resume(keys.clone(), Catalog::read(&store).await?.newest_segments(now()), now());
         let uploads = Uploads::start(store, self.keep);
         let metrics = async {
             let Some(address) = &self.metrics_addr else { return std::future::pending().await };

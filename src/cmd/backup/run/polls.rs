@@ -3,7 +3,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use quorate_backup::{Hash, Lease, Millis, Poll, Users};
+use quorate_backup::{Hash, Lease, Millis, Poll, Users, now};
 use quorate_proto::{
     authpb,
     etcdserverpb::{
@@ -14,7 +14,6 @@ use quorate_proto::{
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cmd::support::{
-    backup::now,
     client::{Client, Connection, Retry, RpcError},
     error::note,
     rpc_error,

@@ -4,12 +4,11 @@
 
 use std::{io::Write, time::Duration};
 
-use quorate_backup::{Object, PublicKeys, Snapshot, Upload, Users, scratch_file};
+use quorate_backup::{Object, PublicKeys, Snapshot, Upload, Users, now, scratch_file};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::{Instant, timeout};
 
 use crate::cmd::support::{
-    backup::now,
     client::Connection,
     error::{CliError, Kind},
     rpc_error,
@@ -56,6 +55,10 @@ impl Schedule {
 
     pub(super) fn begin_history(&mut self) {
         *self = Self::new(self.every, self.after_bytes);
+    }
+
+    pub(super) fn forget_snapshot(&mut self) {
+        self.last = None;
     }
 
     pub(super) fn has_snapshot(&self) -> bool {

@@ -5,7 +5,7 @@ use std::{
     fmt,
     sync::{
         Arc,
-        atomic::{AtomicI64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicI64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -13,17 +13,18 @@ use std::{
 use http::{Response, StatusCode};
 use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_backup::{Store, Upload};
+use parking_lot::Mutex;
+use quorate_backup::{Catalog, Object, Store, Upload, now};
 use quorate_core::security::tls::Socket;
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
-use crate::cmd::support::{backup::now, error::note, gotext::human_bytes, proxy::listener::Serving};
+use crate::cmd::support::{error::note, gotext::human_bytes, proxy::listener::Serving};
 
 /// Sealed segments that may wait, each in a temporary file if it is large. Then the follower waits.
 const QUEUED_SEGMENTS_MAX: usize = 16;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
-const PRUNE_INTERVAL_MAX: Duration = Duration::from_hours(1);
+const PRUNE_INTERVAL_MAX: Duration = Duration::from_mins(15);
 
 /// The queues of uploads. Dropping them ends all work in the background.
 pub(super) struct Uploads {
@@ -39,6 +40,8 @@ pub(super) struct Metrics {
     segments: Progress,
     snapshots: Progress,
     failures: AtomicI64,
+    last_segment: Mutex<Option<Object>>,
+    needs_snapshot: AtomicBool,
 }
 
 #[derive(Default)]
@@ -83,6 +86,11 @@ impl Uploads {
         self.metrics.snapshots.waiting.load(Relaxed) == 0
     }
 
+    /// Returns `true` once after objects were found missing.
+    pub(super) fn has_lost_objects(&self) -> bool {
+        self.metrics.needs_snapshot.swap(false, Relaxed)
+    }
+
     pub(super) fn add_snapshot(&self, snapshot: Upload) {
         self.metrics.snapshots.waiting.fetch_add(1, Relaxed);
         assert!(self.snapshots.try_send(snapshot).is_ok(), "a snapshot is taken only after the last one is uploaded");
@@ -101,8 +109,11 @@ async fn upload_all(store: Store, mut queue: mpsc::Receiver<Upload>, metrics: Ar
         let object = upload.object;
         if object.is_snapshot {
             note(format_args!("saved a snapshot of revision {} with {}", object.last, human_bytes(object.bytes)));
-        } else if pause > RETRY_PAUSE {
-            note(format_args!("saved the changes up to revision {}", object.last));
+        } else {
+            *metrics.last_segment.lock() = Some(object);
+            if pause > RETRY_PAUSE {
+                note(format_args!("saved the changes up to revision {}", object.last));
+            }
         }
         let progress = if object.is_snapshot { &metrics.snapshots } else { &metrics.segments };
         progress.uploaded_at.store(now(), Relaxed);
@@ -117,13 +128,26 @@ async fn prune_regularly(store: Store, keep: Duration, metrics: Arc<Metrics>) {
     loop {
         // The first prune is early, so that a process that restarts often prunes too.
         sleep(Duration::from_mins(1).min(keep / 2)).await;
-        match store.prune(now() - keep.as_millis() as i64).await {
+        match check_and_prune(&store, keep, &metrics).await {
             Ok(0) => {}
             Ok(count) => note(format_args!("deleted {count} old objects")),
             Err(error) => metrics.failed(format_args!("cannot delete old objects: {error}")),
         }
         sleep(PRUNE_INTERVAL_MAX.min(keep / 2)).await;
     }
+}
+
+/// Also notices that something else has deleted what the newest segment needs.
+async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Result<usize, quorate_backup::Error> {
+    let snapshot_time = metrics.snapshots.time.load(Relaxed);
+    let segment = metrics.last_segment.lock().filter(|segment| snapshot_time > 0 && segment.ended > snapshot_time);
+    let catalog = Catalog::read(store).await?;
+    if segment.is_some_and(|segment| !catalog.can_restore(&segment)) {
+        metrics.failed(format_args!("objects of the backup are missing; a new snapshot is taken"));
+        metrics.forget_snapshot();
+        metrics.needs_snapshot.store(true, Relaxed);
+    }
+    store.prune(&catalog, now() - keep.as_millis() as i64).await
 }
 
 impl Metrics {
@@ -133,7 +157,7 @@ impl Metrics {
         note(text);
     }
 
-    /// Notes that a new history has begun, for which the earlier snapshots are of no use.
+    /// Notes that the uploaded snapshots are of no use for new moments.
     pub(super) fn forget_snapshot(&self) {
         self.snapshots.time.store(0, Relaxed);
     }
@@ -156,7 +180,7 @@ impl Metrics {
     }
 
     fn page(&self) -> String {
-        let Self { segments, snapshots, failures } = self;
+        let Self { segments, snapshots, failures, .. } = self;
         let seconds = |time: &AtomicI64| time.load(Relaxed) as f64 / 1000.0;
         let count = |number: &AtomicI64| number.load(Relaxed) as f64;
         let rows = [

@@ -35,6 +35,8 @@ pub enum BackupError {
          etcd cluster"
     )]
     NotInEtcdMode { path: String },
+    #[error("{path} has received nothing from its cluster; empty it, and start etcd with --initial-cluster-state existing")]
+    NothingReceived { path: String },
     #[error("the log in {path} has entries that etcd cannot take over; start the cluster once more, and stop it with SIGTERM")]
     NeedsCleanStop { path: String },
     #[error("{path} is used by a running server; stop it first")]

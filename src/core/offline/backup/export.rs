@@ -132,6 +132,9 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
     }
     let member = Survivor::open(paths)?;
     let (disk, start, last) = (member.state.read()?, member.applied.point(), member.log_state.last.index);
+    if last == 0 && member.hard_state.vote == 0 {
+        return Err(BackupError::NothingReceived { path: root.display().to_string() });
+    }
     let members = Membership::load(disk.as_ref())?;
     let tail = if start.index < last { member.log.entries(start.index + 1, last + 1, u64::MAX)? } else { Vec::new() };
     let log_bytes = tail.iter().map(|entry| 2 * entry.weight() as u64).sum::<u64>() + ETCD_LOG_FILE_BYTES;

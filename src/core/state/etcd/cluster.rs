@@ -24,7 +24,7 @@ use super::{
     inspect::rows_of,
 };
 use crate::{
-    apply::{Command, V2Request},
+    apply::{Command, Proposal, V2Request},
     membership::{Member, MemberChange, Membership},
 };
 use quorate_storage::{
@@ -150,7 +150,7 @@ fn members_of_v2_store(files: &BTreeMap<String, String>, log: &EtcdLog, members:
             change.learners_max = 1;
             // A refused change has had no effect in etcd either.
             let _ = members.apply(&change, unused);
-        } else if let Some(Command::MemberAttributes(set)) = V2Request::of(&entry.data).map(|request| request.command()) {
+        } else if let Ok(Command::MemberAttributes(set)) = Proposal::decode(entry.data.clone()).map(|entry| entry.command) {
             let own = set.member_attributes?;
             members.set_attributes(set.member_id, own.name, own.client_urls, unused);
         }
