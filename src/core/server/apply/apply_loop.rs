@@ -115,8 +115,10 @@ impl ApplyLoop {
                     self.metrics.leader_changes_seen.inc();
                 }
                 if leader != 0 && leader != self.known_leader {
-                    self.known_leader = leader;
                     self.pending_requests.leader_changed();
+                    if std::mem::replace(&mut self.known_leader, leader) != 0 && self.members.read().is_etcd_mode() {
+                        self.pending_requests.expire_early(self.clock.now());
+                    }
                 }
                 self.leases.leadership(term, is_self);
                 Ok(())

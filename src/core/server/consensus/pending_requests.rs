@@ -112,6 +112,13 @@ impl PendingRequests {
         self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
     }
 
+    /// Leaves the waiting requests a quarter of the timeout. A leader that runs etcd drops proposals while
+    /// it hands over. They cannot be proposed again, because they may still be on their way.
+    pub(crate) fn expire_early(&self, now: Instant) {
+        let deadline = now + self.timeout / 4;
+        self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.deadline = request.deadline.min(deadline));
+    }
+
     /// Ends requests whose deadline has passed.
     pub(crate) fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
         let mut late = Vec::new();
@@ -203,6 +210,18 @@ mod tests {
         assert_eq!(capacity.available_permits(), 0);
         pending_requests.leader_changed();
         assert_eq!(capacity.available_permits(), 1);
+    }
+
+    #[test]
+    fn only_requests_of_the_old_leader_expire_early() {
+        let (pending_requests, now) = (PendingRequests::new(0, Duration::from_secs(8)), Instant::now());
+        let _old = pending_requests.add(now, None);
+        pending_requests.expire_early(now);
+        let _new = pending_requests.add(now, None);
+        for (secs, waiting) in [(1, 2), (2, 1), (8, 0)] {
+            pending_requests.expire(now + Duration::from_secs(secs), || Unavailable::StoppedInProgress);
+            assert_eq!(pending_requests.len(), waiting);
+        }
     }
 
     #[test]
