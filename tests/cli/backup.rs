@@ -146,6 +146,30 @@ async fn key_of_a_lease_that_no_poll_has_seen_still_expires() {
 }
 
 #[tokio::test]
+async fn old_directories_of_the_http_keys_api_do_not_harm_newer_keys() {
+    let (mut cluster, backup) = (Cluster::start(1, &["--enable-v2"]).await, Backup::local());
+    let endpoint = cluster.endpoints().remove(0);
+    let send = async |method: &str, path: &str| {
+        let request = ::http::Request::builder().method(method).uri(format!("/v2/keys/{path}")).header("host", "localhost");
+        assert!(http::send(&endpoint, request.body(String::new()).unwrap()).await.status().is_success(), "{path}");
+    };
+    for path in ["dir?dir=true&ttl=900", "x?dir=true", "lock?value=1&ttl=900"] {
+        send("PUT", path).await;
+    }
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    send("DELETE", "x?dir=true").await;
+    for path in ["dir?dir=true&prevExist=true&ttl=", "dir/k?value=1", "x?value=1"] {
+        send("PUT", path).await;
+    }
+    process.stop(&backup).await;
+    restore_member(&backup, &mut cluster.members[0], &[]).await;
+    let (_, root) = http::get(&endpoint, "/v2/keys/?sorted=true").await;
+    let nodes = root["node"]["nodes"].as_array().unwrap().iter();
+    let nodes: Vec<_> = nodes.map(|node| (node["key"].as_str().unwrap(), node["dir"] == true, node["ttl"].is_number())).collect();
+    assert_eq!(nodes, [("/dir", true, false), ("/lock", false, true), ("/x", false, false)]);
+}
+
+#[tokio::test]
 async fn revision_larger_than_any_request_is_restored() {
     let (cluster, backup) = (Cluster::single().await, Backup::local());
     let mut clients = cluster.clients().await;

@@ -2,13 +2,16 @@
 //!
 //! Both use the findings of `doctor` that matter for it, and add their own.
 
-use http::StatusCode;
+use std::collections::{BTreeMap, BTreeSet};
+
+use http::{Response, StatusCode};
 use quorate_core::limits::{OLDEST_ETCD_VERSION, SERVER_VERSION, is_supported_etcd};
+use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::{
     doctor::{self, Finding, Severity, Verdict},
     support::{
-        client::{Client, fetch_page},
+        client::{Client, Retry, fetch_page},
         cluster::{
             overview,
             view::{MemberStatus, MemberView, View},
@@ -86,11 +89,15 @@ async fn examine(context: &Context) -> Result<(View, Vec<Finding>), CliError> {
     if etcd_members(&view).next().is_some() {
         findings.push(spare(&view).of("quorum", None));
     }
+    findings.push(member_lists(&context, &view).await?.of("members", None));
     for (member, status) in etcd_members(&view) {
         let remedy = format!(
             "Quorate can be a member beside etcd {OLDEST_ETCD_VERSION} to {SERVER_VERSION}. Upgrade etcd, or stop all members."
         );
-        let version = Verdict::ok(status.program()).critical_if(!is_supported_etcd(&status.version), &remedy);
+        let version = Verdict::ok(status.program()).critical_if(!is_supported_etcd(&status.version), &remedy).warning_if(
+            is_ahead_of_cluster(&context, status).await?,
+            "Finish the upgrade or downgrade of etcd first. Until then, some refused transactions make the members differ.",
+        );
         findings.extend(
             [("version", version), ("v2", v2_keys(&context, status).await?)]
                 .map(|(check, verdict)| verdict.of(check, Some(&member.name))),
@@ -114,12 +121,53 @@ fn spare(view: &View) -> Verdict {
         .note_if(tally.voters == 1, "The cluster is unavailable while its only voter is replaced.")
 }
 
+/// Compares the lists of members that the voters have. No hash covers them.
+async fn member_lists(context: &Context, view: &View) -> Result<Verdict, CliError> {
+    let mut lists: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for (voter, status) in view.voters().filter_map(|voter| Some((voter, voter.status()?))) {
+        let client = Client::for_endpoint(&context.global, &status.endpoint)?;
+        let list = client.call(Retry::AtMostOnce, MemberListRequest { linearizable: true }, async |to, request| {
+            to.cluster().member_list(request).await
+        });
+        let members = match list.await {
+            Ok(list) => list.members,
+            Err(error) => {
+                return Ok(Verdict::unknown(&format!("{}: {error}", voter.name), "Run again when all voters are healthy."));
+            }
+        };
+        let list: BTreeSet<_> = members
+            .into_iter()
+            .map(|member| (member.id, member.is_learner, member.name, BTreeSet::from_iter(member.peer_ur_ls)))
+            .collect();
+        lists.entry(list).or_default().push(&voter.name);
+    }
+    let groups: Vec<_> = lists.values().map(|names| names.join(", ")).collect();
+    Ok(Verdict::ok(if groups.len() > 1 {
+        format!("the lists differ between {}", groups.join(" and "))
+    } else {
+        "the voters have the same list".into()
+    })
+    .critical_if(
+        groups.len() > 1,
+        "Compare `quorate member list` on each. If that stays so, replace the members that differ from the majority.",
+    ))
+}
+
+/// Whether etcd 3.7 runs in a cluster of an earlier version. It applies entries by its own version, and Quorate by the cluster's.
+async fn is_ahead_of_cluster(context: &Context, status: &MemberStatus) -> Result<bool, CliError> {
+    let page = page(context, status, "/version").await?.map(|page| serde_json::from_str::<serde_json::Value>(page.body()));
+    let is_earlier = |page: serde_json::Value| ["3.5.0", "3.6.0"].iter().any(|version| page["etcdcluster"] == *version);
+    Ok(status.version.starts_with("3.7") && page.is_ok_and(|page| page.is_ok_and(is_earlier)))
+}
+
+async fn page(context: &Context, status: &MemberStatus, path: &str) -> Result<anyhow::Result<Response<String>>, CliError> {
+    let connector = Client::for_endpoint(&context.global, &status.endpoint)?.connector(&status.endpoint);
+    Ok(fetch_page(&connector.map_err(|error| CliError::new(Kind::General, error))?, path, context.global.command_timeout).await)
+}
+
 /// Looks for keys in etcd's separate v2 store, which a member of Quorate does not keep.
 async fn v2_keys(context: &Context, status: &MemberStatus) -> Result<Verdict, CliError> {
-    let connector = Client::for_endpoint(&context.global, &status.endpoint)?
-        .connector(&status.endpoint)
-        .map_err(|error| CliError::new(Kind::General, error))?;
-    Ok(match fetch_page(&connector, "/v2/keys/", context.global.command_timeout).await {
+    Ok(match page(context, status, "/v2/keys/").await? {
         Ok(page) => {
             let root: serde_json::Value = serde_json::from_str(page.body()).unwrap_or_default();
             let key = root["node"]["nodes"][0]["key"].as_str();

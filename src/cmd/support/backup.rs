@@ -18,24 +18,21 @@ pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliE
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
 }
 
+const ENDPOINTS: [&str; 5] =
+    ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AZURE_ENDPOINT", "AZURE_STORAGE_ENDPOINT"];
+
 /// Opens the place of a backup. With `create`, a local folder is created.
 pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
     let family =
         [("s3:", "AWS_"), ("gs:", "GOOGLE_"), ("az:", "AZURE_")].into_iter().find(|(scheme, _)| place.starts_with(scheme));
-    // `object_store` 0.14.2 panics if it cannot make a request from such values.
+    // The library does not name the variable that it cannot use.
     for (name, value) in std::env::vars_os() {
         let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
         let is_url = || value.parse::<http::Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
         let problem = match family {
             Some((_, prefix)) if !name.starts_with(prefix) || value.starts_with('{') => continue,
             Some(_) if value.trim() != value || value.contains(char::is_control) => "has a line break or spaces at an end",
-            Some(_)
-                if (name.ends_with("_ENDPOINT") && !name.contains("_USE_")
-                    || name.contains("_ENDPOINT_URL") && !name.contains("IGNORE"))
-                    && !is_url() =>
-            {
-                "is no URL that begins with http:// or https://"
-            }
+            Some(_) if ENDPOINTS.contains(&&*name) && !is_url() => "is no URL that begins with http:// or https://",
             _ => continue,
         };
         return Err(CliError::bad_args(format!("the variable {name} {problem}")));

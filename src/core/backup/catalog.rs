@@ -76,6 +76,14 @@ pub(crate) struct Goal {
     time: Millis,
 }
 
+/// The objects for a goal: a snapshot, and the first `count` segments of its chain.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Plan {
+    pub snapshot: Object,
+    pub prefers_forks: bool,
+    pub count: usize,
+}
+
 impl Catalog {
     /// Lists the store. Other files in it are ignored.
     pub async fn read(store: &Store) -> Result<Self> {
@@ -124,10 +132,20 @@ impl Catalog {
     }
 
     pub(crate) fn chain(&self, snapshot: &Object) -> impl Iterator<Item = &Object> + Clone + use<'_> {
-        successors(self.segment(snapshot.run.id, snapshot.number), |segment| {
+        self.chain_by(snapshot, false)
+    }
+
+    /// With `prefers_forks`, the chain leaves a run where another one continues it, even if it has further segments.
+    pub(crate) fn chain_by(&self, snapshot: &Object, prefers_forks: bool) -> impl Iterator<Item = &Object> + Clone + use<'_> {
+        successors(self.segment(snapshot.run.id, snapshot.number), move |segment| {
             let (run, number) = (segment.run.id, segment.number + 1);
-            self.segment(run, number).or_else(|| self.segment(*self.forks.get(&(run, number))?, number))
+            let (own, fork) = (self.segment(run, number), self.fork(run, number));
+            if prefers_forks { fork.or(own) } else { own.or(fork) }
         })
+    }
+
+    fn fork(&self, run: u64, number: u64) -> Option<&Object> {
+        self.segment(*self.forks.get(&(run, number))?, number)
     }
 
     /// The newest segment that is not from the future, and those before it, backwards.
@@ -189,17 +207,20 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the newest snapshot from which the goal can be reached, and how many segments that takes.
-    pub(crate) fn plan(&self, goal: &Goal) -> Option<(Object, usize)> {
-        self.snapshots_before(goal).into_iter().find_map(|snapshot| {
+    /// Finds the newest snapshot from which the goal can be reached. The snapshot of a run that began beside
+    /// its parent may be missing, so the second attempt takes forks.
+    pub(crate) fn plan(&self, goal: &Goal) -> Option<Plan> {
+        let snapshots = self.snapshots_before(goal);
+        let mut attempts = [false, true].into_iter().flat_map(|forks| snapshots.iter().map(move |snapshot| (*snapshot, forks)));
+        attempts.find_map(|(snapshot, prefers_forks)| {
             let (mut revision, mut time) = (snapshot.last, snapshot.ended);
-            for (count, end) in [snapshot].into_iter().chain(self.chain(snapshot)).enumerate() {
+            for (count, end) in [snapshot].into_iter().chain(self.chain_by(snapshot, prefers_forks)).enumerate() {
                 if matches!(goal.moment, Moment::Time(_)) && goal.time < end.began && end.began - time > UNRECORDED_MILLIS_MAX {
                     break;
                 }
                 (revision, time) = (revision.max(end.last), time.max(end.ended));
                 if revision >= goal.revision && time >= goal.time {
-                    return Some((*snapshot, count));
+                    return Some(Plan { snapshot: *snapshot, prefers_forks, count });
                 }
             }
             None
@@ -268,6 +289,10 @@ impl Catalog {
     /// Names the segment after the chain of a snapshot, if one of `objects` is that segment or a later one.
     fn missing_before(&self, snapshot: &Object, objects: &[Object]) -> Option<String> {
         let (end, number) = self.chain(snapshot).last().map_or((snapshot, snapshot.number), |end| (end, end.number + 1));
+        // The process was killed before it sealed the segment of this snapshot.
+        if self.fork(end.run.id, number).is_some() {
+            return None;
+        }
         let follows = |later: &&Object| {
             (later.run.id == end.run.id && later.number >= number) || (later.run.parent == end.run.id && later.run.fork >= number)
         };

@@ -12,7 +12,7 @@ use quorate_state::etcd::hash_of_file;
 use quorate_storage::bbolt::Database;
 
 use crate::{
-    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment},
+    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan},
     encryption::SecretKeys,
     error::{Error, Result},
     object::{Millis, Object, format_time, now},
@@ -22,6 +22,7 @@ use crate::{
     store::{Spool, Store, scratch_file, spool},
 };
 
+const MISSING: &str = "it is missing";
 const DOWNLOADS_AT_A_TIME: usize = 16;
 /// How far beyond a moment segments are searched for TTLs and passwords.
 const LOOK_AHEAD_MILLIS: Millis = 30 * 60 * 1000;
@@ -83,11 +84,11 @@ impl<'a> Backup<'a> {
         self.catalog.check_unique(&goal)?;
         let mut failure: Option<Error> = None;
         loop {
-            let Some((snapshot, count)) = self.catalog.plan(&goal) else {
+            let Some(plan) = self.catalog.plan(&goal) else {
                 let problem = failure.map_or_else(|| self.catalog.problem(&goal), |failure| failure.to_string());
                 return Err(Error::Unreachable { problem, nearest: self.catalog.nearest(&goal) });
             };
-            let error = match self.replay(snapshot, count, moment).await.and_then(|replay| replay.finish(self.warn)) {
+            let error = match self.replay(plan, moment).await.and_then(|replay| replay.finish(self.warn)) {
                 Ok(rebuilt) => {
                     failure.inspect(|failure| (self.warn)(format!("{failure}; other objects were used instead")));
                     return Ok(rebuilt);
@@ -141,9 +142,9 @@ impl<'a> Backup<'a> {
         Ok(())
     }
 
-    /// Applies `count` segments to a snapshot, and further ones while they add to leases and users.
-    async fn replay(&self, snapshot: Object, count: usize, moment: Moment) -> Result<Replay> {
-        let chain = self.catalog.chain(&snapshot);
+    /// Applies the segments of a plan, and further ones while they add to leases and users.
+    async fn replay(&self, Plan { snapshot, prefers_forks, count }: Plan, moment: Moment) -> Result<Replay> {
+        let chain = self.catalog.chain_by(&snapshot, prefers_forks);
         let needed = chain.clone().take(count);
         self.bytes.set((0, snapshot.bytes + needed.clone().map(|segment| segment.bytes).sum::<u64>()));
         let end = needed.clone().last().unwrap_or(&snapshot).ended + LOOK_AHEAD_MILLIS;
@@ -178,6 +179,10 @@ impl<'a> Backup<'a> {
         self.bytes.set((0, bytes));
         for snapshot in &catalog.snapshots {
             let checked = self.verify_chain(snapshot, &mut read, &mut verified).await;
+            if checked.is_err() && !Catalog::read(&self.store).await?.snapshots.contains(snapshot) {
+                (self.warn)(format!("{snapshot} was pruned meanwhile"));
+                continue;
+            }
             verified.note(checked)?;
             verified.problems.extend(catalog.missing_segment(snapshot));
         }
@@ -187,11 +192,16 @@ impl<'a> Backup<'a> {
             .clone()
             .filter(|it| it.first <= it.last && !catalog.segment(it.run.id, it.number).is_some_and(|twin| twin != *it));
         if let Some((from, to)) = lost.clone().map(|segment| segment.first).min().zip(lost.map(|segment| segment.last).max()) {
-            (self.warn)(format!("segments with revisions between {from} and {to} follow no snapshot, and cannot be restored"));
+            (self.warn)(format!(
+                "segments with revisions between {from} and {to} are on no snapshot's own chain; `backup list` shows what is certain"
+            ));
         }
         let mut rest = pin!(self.segments(rest));
         while let Some((_, entries)) = rest.next().await {
-            verified.note(entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))))?;
+            // A segment that was listed is missing now only if it was pruned.
+            if !matches!(&entries, Err(Error::Damaged { problem, .. }) if problem == MISSING) {
+                verified.note(entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))))?;
+            }
         }
         for object in &catalog.incomplete {
             if self.store.is_atomic() { verified.problems.push(object.incomplete()) } else { (self.warn)(object.incomplete()) }
@@ -266,7 +276,7 @@ impl<'a> Backup<'a> {
             true
         };
         if !self.store.get(&object.to_string(), &mut to, &count).await? {
-            return Err(object.damaged("it is missing"));
+            return Err(object.damaged(MISSING));
         }
         to.rewind()?;
         Ok(to)

@@ -201,6 +201,9 @@ impl Replay {
         if let Moment::Revision(revision) = self.moment {
             self.revision = revision;
         }
+        if self.state.has_tree && self.revision > self.base.last {
+            warn("the HTTP keys API was in use: empty directories are lost, and directories and newer files have no TTL".into());
+        }
         self.settle_leases(warn);
         self.settle_users(warn);
         self.state.compact_revision = self.state.compact_revision.min(self.revision);

@@ -70,7 +70,7 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
 }
 
 #[test]
-fn list_shows_exactly_the_times_that_can_be_restored() {
+fn list_shows_the_times_that_the_own_chains_of_snapshots_have() {
     for seed in 0..200 {
         let mut random = StdRng::seed_from_u64(seed);
         let catalog = catalog(random_backup(&mut random).into_iter().filter(|_| random.random_ratio(19, 20)));
@@ -79,8 +79,10 @@ fn list_shows_exactly_the_times_that_can_be_restored() {
             let has = |kind, ends: i64| {
                 stretches.iter().any(|it| it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time))
             };
-            assert_eq!(has(StretchKind::Complete, 0), is_restorable(&catalog, time), "seed {seed}, time {time}");
-            assert!(!(has(StretchKind::Gap, 1) && is_restorable(&catalog, time)), "seed {seed}, time {time}");
+            let plan = catalog.goal(Moment::Time(time), None).and_then(|goal| catalog.plan(&goal));
+            let is_listed = plan.is_some_and(|plan| !plan.prefers_forks);
+            assert_eq!(has(StretchKind::Complete, 0), is_listed, "seed {seed}, time {time}");
+            assert!(!(has(StretchKind::Gap, 1) && is_listed), "seed {seed}, time {time}");
         }
     }
 }
@@ -111,7 +113,18 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
     let branches = [run(first, &[(2, 10), (3, 90)]), forked].concat();
     assert!(!is_unique(&branches, 3));
     let catalog = catalog(branches);
-    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest, None).unwrap()).unwrap().0.run, first);
+    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest, None).unwrap()).unwrap().snapshot.run, first);
+}
+
+#[test]
+fn kill_or_handover_around_a_snapshot_is_no_damage() {
+    let first = Run { id: 1, history: 1, ..Run::default() };
+    let (old, new) = (run(first, &[(2, 10), (3, 20)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 21), (4, 30)]));
+    // The new process dies before its first snapshot is uploaded.
+    assert!(is_restorable(&catalog([&old, &new[1..]].concat()), 30));
+    // The old one dies before it seals the segment of its second snapshot.
+    let unsealed = Object { is_snapshot: true, ..old[2] };
+    assert_eq!(catalog([&old[..2], &[unsealed], &new].concat()).missing_segment(&unsealed), None);
 }
 
 #[test]

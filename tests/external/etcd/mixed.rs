@@ -254,6 +254,27 @@ async fn converted_member_knows_the_name_of_a_member_that_joined_as_quorate() {
     assert!(list.contains("started, m2, "), "{list}");
 }
 
+/// Regression: the second learner was dropped, because the cluster is of version 3.5.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn converted_member_keeps_learners_that_a_newer_etcd_has_allowed() {
+    let mut cluster = one_beside_two(ETCD_RELEASES[0]).await;
+    let (newer, flag) = (etcd(ETCD_RELEASES[1]).await, ["--max-learners=2"]);
+    for (member, program) in cluster.members.iter_mut().zip([quorate(), newer.clone(), newer]) {
+        member.terminate().await;
+        start(std::slice::from_mut(member), &program.and(&flag)).await;
+    }
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    for name in ["m4", "m5"] {
+        let add = MemberAddRequest { peer_ur_ls: vec![cluster.extra_member(name).peer_url()], is_learner: true };
+        wait_until("etcd adds the learner", async || clients.cluster.member_add(add.clone()).await.is_ok()).await;
+    }
+    cluster.members[1].terminate().await;
+    start(&mut cluster.members[1..2], &quorate().and(&flag)).await;
+    let status = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
+    let report = String::from_utf8(status.stdout).unwrap();
+    assert!(report.contains("the voters have the same list"), "{report}");
+}
+
 /// Regression: the hashes were compared at the lowest revision. The difference is etcd's issue 18667.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_finds_a_member_that_lacks_the_last_revision() {
@@ -397,6 +418,8 @@ async fn downgrade_proceeds_under_either_kind_of_leader() {
             wait_until("etcd is prepared", async || http::get(&member.endpoint(), "/version").await.1["storage"] == "3.6.0")
                 .await;
         }
+        let check = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
+        assert!(String::from_utf8(check.stdout).unwrap().contains("Finish the upgrade or downgrade"));
         for i in [1, 2] {
             cluster.members[i].terminate().await;
             start(&mut cluster.members[i..=i], &etcd(ETCD_RELEASES[1]).await).await;

@@ -113,7 +113,7 @@ impl Follower<'_> {
     }
 
     async fn follow(&mut self, has_followed: &mut bool) -> Result<(), End> {
-        let mut polls = pin!(polls(self.client).fuse());
+        let mut polls = pin!(polls(self.client, self.stop_at).fuse());
         let first = polls.select_next_some().await?;
         let Session { connection, mut changes, may_skip_to } = Box::pin(self.connect(&first)).await?;
         *has_followed = true;
@@ -147,7 +147,7 @@ impl Follower<'_> {
                     if polled.cluster != recorder.cluster() || polled.poll.revision < known {
                         return Err(End::History("another cluster has answered".into()));
                     }
-                    (known, polled_at) = (last.max(polled.poll.revision), polled.began);
+                    (known, polled_at) = (last.max(polled.poll.revision), if polled.has_listed_leases { polled.began } else { polled_at });
                     self.record_poll(polled, &mut pace)?;
                 }
                 hash = hashes.select_next_some() => recorder.hash(hash)?,

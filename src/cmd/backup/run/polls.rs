@@ -1,6 +1,6 @@
 //! Reads what a watch does not show: leases, users, the compact revision, and hashes.
 
-use std::{collections::HashSet, time::Duration};
+use std::{cell::Cell, collections::HashSet, time::Duration};
 
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use quorate_backup::{Hash, Lease, Millis, Poll, Users, now};
@@ -36,6 +36,7 @@ const HASH_PAUSE_MIN: Duration = Duration::from_secs(2);
 pub(super) struct Polled {
     pub poll: Poll,
     pub cluster: u64,
+    pub has_listed_leases: bool,
     /// The times before and after the revision was read.
     pub began: Millis,
     pub time: Millis,
@@ -61,11 +62,15 @@ macro_rules! ask {
 }
 
 /// Polls once a second. The first poll has all leases and users, and the others have the changes.
-pub(super) fn polls(client: &Client) -> impl Stream<Item = Result<Polled, RpcError>> {
+/// After a signal, the leases are listed however many there are.
+pub(super) fn polls(client: &Client, stop_at: &Cell<Option<Millis>>) -> impl Stream<Item = Result<Polled, RpcError>> {
     let poller =
         Poller { client, compact_revision: 0, leases: None, without_ttl: Vec::new(), list_leases_at: Instant::now(), auth: None };
-    stream::unfold((poller, Instant::now()), |(mut poller, at)| async move {
+    stream::unfold((poller, Instant::now()), move |(mut poller, at)| async move {
         sleep_until(at).await;
+        if stop_at.get().is_some() {
+            poller.list_leases_at = Instant::now();
+        }
         let next = Instant::now() + POLL_INTERVAL;
         Some((poller.poll().await, (poller, next)))
     })
@@ -95,12 +100,13 @@ impl Poller<'_> {
         self.find_compact_revision(header.revision).await?;
         let mut poll =
             Poll { revision: header.revision, compact_revision: self.compact_revision, is_partial: true, ..Poll::default() };
-        if Instant::now() >= self.list_leases_at {
+        let has_listed_leases = Instant::now() >= self.list_leases_at;
+        if has_listed_leases {
             self.list_leases(&mut poll).await?;
         }
         self.read_ttls(&mut poll).await?;
         poll.users = self.changed_users().await?;
-        Ok(Polled { poll, cluster: header.cluster_id, began, time })
+        Ok(Polled { poll, cluster: header.cluster_id, has_listed_leases, began, time })
     }
 
     /// Searches the oldest revision that can be read. No cheap request returns it.

@@ -6,12 +6,15 @@ use prost::Message;
 use quorate_proto::{authpb, mvccpb::KeyValue};
 
 use super::{
-    buckets::{AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META, SCHEDULED_COMPACTION},
+    buckets::{
+        AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META, SCHEDULED_COMPACTION, TREE,
+    },
     error::{Result, damaged},
     export::{Rows, write_rows},
     import::compact_revision,
-    inspect::{records, revision_of, rows_of},
+    inspect::{records, revision_of, revision_of_file, rows_of},
 };
+use crate::tree::records::{DIRECTORY, EXPIRY, Record};
 use quorate_storage::{
     bbolt::{Buckets, Database, ReadAt},
     revision::Revision,
@@ -59,6 +62,8 @@ pub struct Unversioned {
     /// The granted TTL of each lease, in seconds.
     pub leases: BTreeMap<i64, i64>,
     pub users: Users,
+    /// Whether the HTTP keys API was used. [`advance`] cannot update its directories and TTLs.
+    pub has_tree: bool,
 }
 
 impl Unversioned {
@@ -68,7 +73,12 @@ impl Unversioned {
             Ok((lease.id, lease.granted_secs))
         };
         let leases = rows_of(file, LEASE)?.into_iter().map(lease).collect::<Result<_>>()?;
-        Ok(Self { compact_revision: compact_revision(file)?, leases, users: Users::read(file)? })
+        Ok(Self {
+            compact_revision: compact_revision(file)?,
+            leases,
+            users: Users::read(file)?,
+            has_tree: file.bucket(TREE)?.is_some(),
+        })
     }
 }
 
@@ -108,11 +118,22 @@ pub fn advance(
                 let scheduled = Revision::new(state.compact_revision, 0).record_key(false).as_ref().to_vec();
                 rows_of(from, META)?.into_iter().chain([(SCHEDULED_COMPACTION.into(), scheduled)]).collect()
             }
+            TREE if revision > revision_of_file(from)? => without_directories(rows_of(from, TREE)?),
             _ => rows_of(from, name)?.into_iter().collect(),
         };
         write_rows(file, name, &rows)?;
     }
     Ok(())
+}
+
+/// Removes the directories of the tree, with their TTLs. Later changes of them are unknown. An old TTL
+/// would delete newer keys, and an old directory may have the path of a newer file.
+fn without_directories(rows: Vec<(Vec<u8>, Vec<u8>)>) -> Rows {
+    let name = |row: &[u8]| Record::decode(row).unwrap_or_default().name;
+    let of_directories: BTreeSet<_> =
+        rows.iter().filter_map(|(_, row)| Some([EXPIRY, name(row).strip_prefix(DIRECTORY)?].concat())).collect();
+    let is_kept = |name: &[u8]| !name.starts_with(DIRECTORY) && !of_directories.contains(name);
+    rows.into_iter().filter(|(_, row)| is_kept(&name(row))).collect()
 }
 
 /// Writes the bucket `key`. `from` has at least the revision `last`, and the result has `revision`.

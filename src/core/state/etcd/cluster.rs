@@ -112,7 +112,8 @@ pub fn read_cluster(
     check_no_v2_keys(v2.keys().cloned().collect(), log)?;
     // A restore by etcd 3.7 may leave the members out of the v2 store.
     if uses_v2_store && (log.snapshot.index == 0 || v2.keys().any(|path| path.starts_with("/0/members/"))) {
-        members_of_v2_store(&v2, log, &mut members).ok_or(EtcdFileError::V2Store)?;
+        let ids = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?].concat().into_iter().map(|(id, _)| id).collect();
+        members_of_v2_store(&v2, log, &ids, &mut members).ok_or(EtcdFileError::V2Store)?;
     } else {
         for (key, value) in rows_of(file, MEMBERS)? {
             members.set(Member::from_json(&value).ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?, unused);
@@ -127,7 +128,13 @@ pub fn read_cluster(
 }
 
 /// Adds the members of the store, and applies the entries after it. `None` if one is malformed.
-fn members_of_v2_store(files: &BTreeMap<String, String>, log: &EtcdLog, members: &mut Membership) -> Option<()> {
+/// `ids` has all members that the database has ever had, in hex.
+fn members_of_v2_store(
+    files: &BTreeMap<String, String>,
+    log: &EtcdLog,
+    ids: &BTreeSet<Vec<u8>>,
+    members: &mut Membership,
+) -> Option<()> {
     let unused = &Generation::default();
     // A member's `attributes` come before its `raftAttributes`.
     for (path, value) in files {
@@ -147,7 +154,8 @@ fn members_of_v2_store(files: &BTreeMap<String, String>, log: &EtcdLog, members:
     for entry in &log.replayed {
         if entry.kind != 0 {
             let mut change = MemberChange::from_etcd(entry.data.clone())?;
-            change.learners_max = 1;
+            // etcd 3.5 allows one learner. A later etcd may have allowed more, in a cluster that is still of version 3.5.
+            change.learners_max = if ids.contains(format!("{:x}", change.member().id).as_bytes()) { u64::MAX } else { 1 };
             // A refused change has had no effect in etcd either.
             let _ = members.apply(&change, unused);
         } else if let Ok(Command::MemberAttributes(set)) = Proposal::decode(entry.data.clone()).map(|entry| entry.command) {
