@@ -97,15 +97,27 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
     let are_current = join_all(reads).await.iter().all(Result::is_ok);
     let revisions = members.iter().map(|(_, facts)| facts.status.revision);
     let revision = if are_current { revisions.max() } else { revisions.min() }.unwrap_or(0);
-    let hashing = members.into_iter().map(async |(client, facts)| {
-        let deadline = Some(client.deadline() + HASH_TIME);
-        let hash = client.call_until(deadline, Retry::AtMostOnce, HashKvRequest { revision }, async |connection, request| {
-            connection.maintenance().hash_kv(request).await
+    let ask = async |revision| {
+        let hashing = members.iter().map(async |(client, _)| {
+            let deadline = Some(client.deadline() + HASH_TIME);
+            let hash = client.call_until(deadline, Retry::AtMostOnce, HashKvRequest { revision }, async |connection, request| {
+                connection.maintenance().hash_kv(request).await
+            });
+            let hash = hash.await.map_err(|error| error.to_string())?;
+            let hash_revision = if revision == 0 { hash.header.unwrap_or_default().revision } else { revision };
+            Ok::<_, String>(HashKvResponse { hash_revision, ..hash })
         });
-        facts.hash =
-            Some(hash.await.map(|hash| HashKvResponse { hash_revision: revision, ..hash }).map_err(|error| error.to_string()));
-    });
-    join_all(hashing).await;
+        join_all(hashing).await
+    };
+    let mut hashes = ask(revision).await;
+    // At the revision of a compaction, etcd answers with the hash from before it, unless it has restarted since.
+    if hashes.iter().flatten().any(|hash| hash.compact_revision == revision) {
+        let newest = ask(0).await;
+        if newest.iter().all(|hash| hash.as_ref().is_ok_and(|hash| hash.hash_revision == revision)) {
+            hashes = newest;
+        }
+    }
+    members.into_iter().zip(hashes).for_each(|((_, facts), hash)| facts.hash = Some(hash));
 }
 
 impl Facts {

@@ -5,7 +5,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     iter::successors,
 };
 
@@ -80,7 +80,8 @@ pub(crate) struct Goal {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
     pub snapshot: Object,
-    pub prefers_forks: bool,
+    /// For [`Catalog::chain_to`].
+    pub run: Option<u64>,
     pub count: usize,
 }
 
@@ -132,20 +133,21 @@ impl Catalog {
     }
 
     pub(crate) fn chain(&self, snapshot: &Object) -> impl Iterator<Item = &Object> + Clone + use<'_> {
-        self.chain_by(snapshot, false)
+        self.chain_to(snapshot, None)
     }
 
-    /// With `prefers_forks`, the chain leaves a run where another one continues it, even if it has further segments.
-    pub(crate) fn chain_by(&self, snapshot: &Object, prefers_forks: bool) -> impl Iterator<Item = &Object> + Clone + use<'_> {
+    /// Like [`Self::chain`], but it takes the forks that lead to a run, even where the parent has further segments.
+    pub(crate) fn chain_to(&self, snapshot: &Object, run: Option<u64>) -> impl Iterator<Item = &Object> + Clone + use<'_> {
+        let find = |id| {
+            self.segments.get(self.segments.partition_point(|it| it.run.id < id)).map(|it| it.run).filter(|run| run.id == id)
+        };
+        let ancestry: Vec<_> =
+            successors(run.and_then(find), |run| find(run.parent).filter(|parent| parent.fork < run.fork)).collect();
         successors(self.segment(snapshot.run.id, snapshot.number), move |segment| {
             let (run, number) = (segment.run.id, segment.number + 1);
-            let (own, fork) = (self.segment(run, number), self.fork(run, number));
-            if prefers_forks { fork.or(own) } else { own.or(fork) }
+            let next = ancestry.iter().find(|child| (child.parent, child.fork) == (run, number)).map_or(run, |child| child.id);
+            self.segment(next, number).or_else(|| self.segment(*self.forks.get(&(run, number))?, number))
         })
-    }
-
-    fn fork(&self, run: u64, number: u64) -> Option<&Object> {
-        self.segment(*self.forks.get(&(run, number))?, number)
     }
 
     /// The newest segment that is not from the future, and those before it, backwards.
@@ -208,19 +210,20 @@ impl Catalog {
     }
 
     /// Finds the newest snapshot from which the goal can be reached. The snapshot of a run that began beside
-    /// its parent may be missing, so the second attempt takes forks.
+    /// its parent may be missing, so further attempts take the forks to each run.
     pub(crate) fn plan(&self, goal: &Goal) -> Option<Plan> {
         let snapshots = self.snapshots_before(goal);
-        let mut attempts = [false, true].into_iter().flat_map(|forks| snapshots.iter().map(move |snapshot| (*snapshot, forks)));
-        attempts.find_map(|(snapshot, prefers_forks)| {
+        let reaching = self.segments.iter().filter(|segment| segment.last >= goal.revision && segment.ended >= goal.time);
+        let runs = [None].into_iter().chain(reaching.map(|segment| Some(segment.run.id)).collect::<BTreeSet<_>>());
+        runs.flat_map(|run| snapshots.iter().map(move |snapshot| (*snapshot, run))).find_map(|(snapshot, run)| {
             let (mut revision, mut time) = (snapshot.last, snapshot.ended);
-            for (count, end) in [snapshot].into_iter().chain(self.chain_by(snapshot, prefers_forks)).enumerate() {
+            for (count, end) in [snapshot].into_iter().chain(self.chain_to(snapshot, run)).enumerate() {
                 if matches!(goal.moment, Moment::Time(_)) && goal.time < end.began && end.began - time > UNRECORDED_MILLIS_MAX {
                     break;
                 }
                 (revision, time) = (revision.max(end.last), time.max(end.ended));
                 if revision >= goal.revision && time >= goal.time {
-                    return Some(Plan { snapshot: *snapshot, prefers_forks, count });
+                    return Some(Plan { snapshot: *snapshot, run, count });
                 }
             }
             None
@@ -288,16 +291,17 @@ impl Catalog {
 
     /// Names the segment after the chain of a snapshot, if one of `objects` is that segment or a later one.
     fn missing_before(&self, snapshot: &Object, objects: &[Object]) -> Option<String> {
-        let (end, number) = self.chain(snapshot).last().map_or((snapshot, snapshot.number), |end| (end, end.number + 1));
-        // The process was killed before it sealed the segment of this snapshot.
-        if self.fork(end.run.id, number).is_some() {
-            return None;
-        }
-        let follows = |later: &&Object| {
-            (later.run.id == end.run.id && later.number >= number) || (later.run.parent == end.run.id && later.run.fork >= number)
-        };
-        let later = objects.iter().filter(|later| !later.is_snapshot).find(follows)?;
-        Some(self.missing(if later.run.fork > number { end } else { later }, Some(number)))
+        let ends = [(snapshot, snapshot.number)].into_iter().chain(self.chain(snapshot).map(|end| (end, end.number + 1)));
+        ends.filter(|(end, number)| self.segment(end.run.id, *number).is_none()).find_map(|(end, number)| {
+            // A run that is continued here has ended, unless it has later segments.
+            let is_continued = self.forks.contains_key(&(end.run.id, number));
+            let follows = |later: &&Object| {
+                (later.run.id == end.run.id && later.number >= number)
+                    || (!is_continued && later.run.parent == end.run.id && later.run.fork >= number)
+            };
+            let later = objects.iter().filter(|later| !later.is_snapshot).find(follows)?;
+            Some(self.missing(if later.run.fork > number { end } else { later }, Some(number)))
+        })
     }
 
     /// Names a segment or snapshot that the run of `other` lacks.

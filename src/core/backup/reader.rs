@@ -143,8 +143,8 @@ impl<'a> Backup<'a> {
     }
 
     /// Applies the segments of a plan, and further ones while they add to leases and users.
-    async fn replay(&self, Plan { snapshot, prefers_forks, count }: Plan, moment: Moment) -> Result<Replay> {
-        let chain = self.catalog.chain_by(&snapshot, prefers_forks);
+    async fn replay(&self, Plan { snapshot, run, count }: Plan, moment: Moment) -> Result<Replay> {
+        let chain = self.catalog.chain_to(&snapshot, run);
         let needed = chain.clone().take(count);
         self.bytes.set((0, snapshot.bytes + needed.clone().map(|segment| segment.bytes).sum::<u64>()));
         let end = needed.clone().last().unwrap_or(&snapshot).ended + LOOK_AHEAD_MILLIS;

@@ -80,7 +80,7 @@ fn list_shows_the_times_that_the_own_chains_of_snapshots_have() {
                 stretches.iter().any(|it| it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time))
             };
             let plan = catalog.goal(Moment::Time(time), None).and_then(|goal| catalog.plan(&goal));
-            let is_listed = plan.is_some_and(|plan| !plan.prefers_forks);
+            let is_listed = plan.is_some_and(|plan| plan.run.is_none());
             assert_eq!(has(StretchKind::Complete, 0), is_listed, "seed {seed}, time {time}");
             assert!(!(has(StretchKind::Gap, 1) && is_listed), "seed {seed}, time {time}");
         }
@@ -122,6 +122,13 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
     let (old, new) = (run(first, &[(2, 10), (3, 20)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 21), (4, 30)]));
     // The new process dies before its first snapshot is uploaded.
     assert!(is_restorable(&catalog([&old, &new[1..]].concat()), 30));
+    // So does a third one, which begins later.
+    let (longer, third) =
+        (run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]), run(Run { id: 3, parent: 1, fork: 3, ..first }, &[(5, 41), (6, 50)]));
+    assert!(is_restorable(&catalog([&longer, &new[1..], &third[1..]].concat()), 50));
+    // A fork does not hide that its parent lacks a segment.
+    let lacking = catalog([&longer[..2], &longer[3..], &new[1..]].concat());
+    assert!(lacking.missing_segment(&longer[0]).unwrap().contains("_0000000001_segment"));
     // The old one dies before it seals the segment of its second snapshot.
     let unsealed = Object { is_snapshot: true, ..old[2] };
     assert_eq!(catalog([&old[..2], &[unsealed], &new].concat()).missing_segment(&unsealed), None);

@@ -275,6 +275,20 @@ async fn converted_member_keeps_learners_that_a_newer_etcd_has_allowed() {
     assert!(report.contains("the voters have the same list"), "{report}");
 }
 
+/// Regression: etcd answered with the hash from before the compaction, so nothing was compared.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hashes_are_compared_after_a_compaction_at_the_last_revision() {
+    let mut cluster = one_beside_two(ETCD_RELEASES[2]).await;
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    clients.kv.put(auth::put("k")).await.unwrap();
+    clients.kv.compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
+    hashes(&cluster.members, 0).await;
+    cluster.members[0].terminate().await;
+    cluster.members[0].restart().await;
+    let (_, report) = migrate(&cluster.members[0], &["check"]).await;
+    assert!(report.contains("3 voters agree at revision 2"), "{report}");
+}
+
 /// Regression: the hashes were compared at the lowest revision. The difference is etcd's issue 18667.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_finds_a_member_that_lacks_the_last_revision() {
