@@ -11,7 +11,7 @@ use std::{
 
 use crate::{
     error::{Error, Result},
-    object::{Millis, Object, format_time, now},
+    object::{Millis, Object, Run, format_time, now},
     store::Store,
 };
 
@@ -199,7 +199,11 @@ impl Catalog {
         }
         // A process that was cut off may continue on a restored cluster, after another one has recorded more of the old.
         let holders: Vec<_> = allowed().filter(|it| !it.is_snapshot && (it.first..=it.last).contains(&goal.revision)).collect();
-        let is_later = |one: &&Object, other: &&Object| one.run.history == other.run.history && one.began > other.ended;
+        // Two runs that were alive at the same time have followed the same cluster.
+        let end_of = |run: Run| self.segments.iter().filter(|it| it.run == run).map(|it| it.ended).max().unwrap_or_default();
+        let is_later = |one: &&Object, other: &&Object| {
+            one.run.history == other.run.history && one.began > end_of(other.run) + UNRECORDED_MILLIS_MAX
+        };
         if matches!(goal.moment, Moment::Revision(_))
             && holders.iter().any(|one| holders.iter().any(|other| is_later(one, other)))
         {

@@ -110,7 +110,9 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
 
     // The first process was cut off, and continues on the restored cluster.
     let forked = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 20), (4, 30)]);
-    let branches = [run(first, &[(2, 10), (3, 90)]), forked].concat();
+    let branches = [run(first, &[(2, 10), (3, 9000)]), forked.clone()].concat();
+    // In a handover, the new process may read a revision after the old one.
+    assert!(is_unique(&[run(first, &[(2, 10), (3, 15)]), forked].concat(), 3));
     assert!(!is_unique(&branches, 3));
     let catalog = catalog(branches);
     assert_eq!(catalog.plan(&catalog.goal(Moment::Newest, None).unwrap()).unwrap().snapshot.run, first);

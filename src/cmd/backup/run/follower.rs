@@ -177,7 +177,7 @@ impl Follower<'_> {
                         if self.uploads.has_lost_objects() {
                             self.schedule.forget_snapshot();
                         }
-                        if let Some(uploads) = self.schedule.due(self.uploads.can_take_snapshot()) {
+                        if let Some(uploads) = self.schedule.due(self.uploads.can_take_snapshot(), self.stop_at.get().is_some()) {
                             downloading.set(download(connection.clone(), uploads.then(|| *recorder.place()), self.keys.clone()).fuse());
                         } else if !is_behind && self.schedule.has_snapshot() && self.stop_at.get().is_some_and(|at| at.max(downloaded_at) <= polled_at) {
                             return Ok(());

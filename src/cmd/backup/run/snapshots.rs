@@ -32,6 +32,7 @@ pub(super) struct Schedule {
     pub users_revision: u64,
     passwords_revision: u64,
     paused_until: Instant,
+    has_failed: bool,
 }
 
 pub(super) struct Downloaded {
@@ -50,6 +51,7 @@ impl Schedule {
             users_revision: 0,
             passwords_revision: 0,
             paused_until: Instant::now(),
+            has_failed: false,
         }
     }
 
@@ -65,24 +67,27 @@ impl Schedule {
         self.last.is_some()
     }
 
-    /// Returns whether a download is due, and if so, whether it is to be uploaded.
-    pub(super) fn due(&self, can_upload: bool) -> Option<bool> {
+    /// Returns whether a download is due, and if so, whether it is to be uploaded. Before a stop, passwords do not wait.
+    pub(super) fn due(&self, can_upload: bool, is_stopping: bool) -> Option<bool> {
         let is_old = |(taken, bytes): (Instant, u64)| {
             taken.elapsed() >= self.every || self.changed_bytes > self.after_bytes.unwrap_or(bytes.max(CHANGE_BYTES_MIN))
         };
         let uploads = can_upload && self.last.is_none_or(is_old);
-        (Instant::now() >= self.paused_until && (uploads || self.users_revision != self.passwords_revision)).then_some(uploads)
+        let (is_paused, lacks_passwords) = (Instant::now() < self.paused_until, self.users_revision != self.passwords_revision);
+        let is_urgent = is_stopping && lacks_passwords && !self.has_failed;
+        (is_urgent || (!is_paused && (uploads || lacks_passwords))).then_some(uploads)
     }
 
     pub(super) fn succeeded(&mut self, Downloaded { upload, users, began }: &Downloaded) {
         (self.passwords_revision, self.paused_until) = (users.revision, Instant::now() + began.elapsed() * PAUSE_FACTOR);
+        self.has_failed = false;
         if let Some(upload) = upload {
             (self.last, self.changed_bytes) = (Some((*began, upload.object.bytes)), 0);
         }
     }
 
     pub(super) fn failed(&mut self) {
-        self.paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
+        (self.paused_until, self.has_failed) = (Instant::now() + PAUSE_AFTER_FAILURE, true);
     }
 }
 
