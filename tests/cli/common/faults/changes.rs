@@ -115,7 +115,7 @@ impl Operator<'_> {
         Ok(())
     }
 
-    /// Waits until a removed member stops. It must exit without an error.
+    /// Waits until a removed member stops. Quorate must exit without an error.
     async fn wait_until_stopped(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), String> {
         self.members.retain(|&member| member != index);
         let started = Instant::now();
@@ -123,7 +123,8 @@ impl Operator<'_> {
             if let Some(status) = cluster.members[index].exited() {
                 let text = format!("m{} was removed and exited with {status}", index + 1);
                 self.event_log.note(&text);
-                return if status.success() { Ok(()) } else { Err(text) };
+                // etcd 3.5 may panic while it stops.
+                return if status.success() || !cluster.members[index].runs_quorate() { Ok(()) } else { Err(text) };
             }
             if started.elapsed() > DEADLINE {
                 return Err(format!("m{} was removed and is still running", index + 1));
