@@ -10,7 +10,7 @@ use super::{
     environment::{cluster_dir, raise_file_limit},
     member::{Member, Ports, ServerCommand},
     ports::free_ports,
-    wait::wait_for,
+    wait::{retry, wait_for},
 };
 
 /// Another process can take a port between the probe and the server's bind. More failures than this
@@ -59,7 +59,8 @@ impl Cluster {
         let status = Clients::to(&self.members[target].endpoint()).await.status().await.unwrap();
         let request = MoveLeaderRequest { target_id: status.header.unwrap().member_id };
         // An election can come between the two steps, and Raft gives up a transfer that is slow.
-        wait_for("the leadership moves", async || {
+        // etcd then never answers.
+        retry("the leadership moves", async || {
             let mut leader = Clients::to(&self.members[self.leader().await].endpoint()).await;
             leader.maintenance.move_leader(request).await.ok()
         })

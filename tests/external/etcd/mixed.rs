@@ -27,6 +27,7 @@ use crate::{
         },
         http,
         migration::{text, write_randomly},
+        retry,
         storage::put_op,
         tls::{self, Kit},
         wait_for, wait_until,
@@ -90,9 +91,9 @@ async fn id_of(member: &Member) -> u64 {
 
 async fn lead(cluster: &Cluster, target: usize) {
     let (target_id, token) = (id_of(&cluster.members[target]).await, as_root(&cluster.members[target]).await.1);
-    wait_until("the leadership moves", async || {
+    retry("the leadership moves", async || {
         let mut leader = Clients::to(&cluster.members[auth::leader(cluster, &token).await].endpoint()).await;
-        leader.maintenance.move_leader(with_token(&token, MoveLeaderRequest { target_id })).await.is_ok()
+        leader.maintenance.move_leader(with_token(&token, MoveLeaderRequest { target_id })).await.ok()
     })
     .await;
 }

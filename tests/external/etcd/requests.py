@@ -20,6 +20,7 @@ import ssl
 import struct
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 # The base64 of the key has `+`, `/` and padding, and is longer than a line of the tool `base64`.
 KEY = b"\xfb\xff\xfe" + b"k" * 115
@@ -407,6 +408,12 @@ def post(connection, path, body):
     return response.read()
 
 
+def resume(connections):
+    time.sleep(PAUSE)
+    for connection in connections:
+        assert VALUE64 in post(connection, "/v3/kv/range", {"key": KEY64})
+
+
 def main(count, etcd, quorate, authority):
     TLS.load_verify_locations(authority)
     paused = []
@@ -415,14 +422,13 @@ def main(count, etcd, quorate, authority):
         used.sock, unused.sock = open_socket(url, "http/1.1"), open_socket(url, "http/1.1")
         post(used, "/v3/kv/put", {"key": KEY64, "value": VALUE64.decode()})
         paused += [used, unused]
-    pause_ends = time.monotonic() + PAUSE
+    # In a thread, so that a slow machine does not make the pause longer.
+    resumed = ThreadPoolExecutor().submit(resume, paused)
     protocols = [(http1, HTTP1, int(count)), (http2, HTTP2, int(count)), (websocket, WEBSOCKET, int(count) // 10)]
     failures = [failure for protocol in protocols for failure in compare(*protocol, etcd, quorate)]
     if failures:
         sys.exit("\n".join(failures))
-    time.sleep(max(0, pause_ends - time.monotonic()))
-    for connection in paused:
-        assert VALUE64 in post(connection, "/v3/kv/range", {"key": KEY64})
+    resumed.result()
 
 
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -98,6 +98,7 @@ pub fn check(history: &History, quiet: Quiet, has_etcd: bool, event_log: &EventL
         clock_error_permille: CLOCK_ERROR_PERMILLE,
         quiet: Some(quiet),
         headers_report_progress: !has_etcd,
+        may_lack_prev_kv: has_etcd,
         ..Options::default()
     };
     let report = check_all(history, &options);

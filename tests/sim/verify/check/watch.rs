@@ -278,7 +278,7 @@ impl StreamChecker<'_> {
         let Some(kv) = &expected.kv else { return false };
         let compacted = self.compactions.possible(at).is_some_and(|compact| kv.mod_revision - 1 < compact);
         let bare = Event { prev_kv: None, ..expected.clone() };
-        (compacted || self.options.external_compaction) && bare == *received
+        (compacted || self.options.external_compaction || self.options.may_lack_prev_kv) && bare == *received
     }
 
     /// Checks that a client that read until the end has received everything.
