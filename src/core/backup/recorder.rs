@@ -15,7 +15,7 @@ use crate::{
     store::Upload,
 };
 
-/// The recent segments have at least this many revisions, if there are so many.
+/// A new connection reads the segments with the last 1,000 revisions again, to check the history.
 const RECENT_REVISIONS: i64 = 1000;
 
 /// A digest of events. It shows whether a cluster still has the events of a segment.
