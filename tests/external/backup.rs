@@ -186,7 +186,7 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
     .await;
     let log = process.stop(&backup).await;
 
-    assert!(!backup.states().await.contains(&"gap".into()), "{log}");
+    assert!(!backup.states().await.contains(&"gap".into()), "{log}{:#?}", backup.list().await);
     for (revision, hash) in hashes {
         assert_eq!(backup.hash(&[&format!("--rev={revision}")]).await.unwrap().hash, hash, "revision {revision}");
     }

@@ -67,6 +67,9 @@ pub struct Catalog {
     forks: HashMap<(u64, u64), u64>,
 }
 
+/// For a run and a number, the segments with that number that continue the run: its own, and the first ones of forks.
+type Successors<'a> = HashMap<(u64, u64), Vec<&'a Object>>;
+
 /// The least revision and time that a chain must reach.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Goal {
@@ -333,6 +336,11 @@ impl Catalog {
     /// Returns the stretches that can be restored and those between them, oldest first.
     pub fn stretches(&self) -> Vec<Stretch> {
         let (mut stretches, mut left) = (Vec::<Stretch>::new(), self.snapshots.clone());
+        let mut next = Successors::new();
+        for segment in self.segments.chunk_by(|one, other| (one.run, one.number) == (other.run, other.number)).map(|it| &it[0]) {
+            let Object { run, number, .. } = *segment;
+            next.entry((if number == run.fork { run.parent } else { run.id }, number)).or_default().push(segment);
+        }
         let gap_before = |stretches: &[Stretch], next: &Object| {
             let last = stretches.iter().max_by_key(|stretch| stretch.times[1]).filter(|last| last.times[1] < next.ended)?;
             let (revisions, times) = ([last.revisions[1], next.last], [last.times[1], next.ended]);
@@ -341,14 +349,25 @@ impl Catalog {
         while !left.is_empty() {
             let snapshot = left.remove(0);
             stretches.extend(gap_before(&stretches, &snapshot));
-            self.follow(&snapshot, &mut left, &mut stretches);
+            Self::follow(&snapshot, self.all_chains(&snapshot, &mut next), &mut left, &mut stretches);
         }
         stretches.extend(self.objects().max_by_key(|object| object.ended).and_then(|newest| gap_before(&stretches, newest)));
         stretches
     }
 
-    /// Adds the stretches of a snapshot's chain, and removes the other snapshots on it from `left`.
-    fn follow(&self, snapshot: &Object, left: &mut Vec<Object>, stretches: &mut Vec<Stretch>) {
+    /// The segments of all chains of a snapshot, in the order of their beginnings. They leave `next`.
+    fn all_chains<'a>(&'a self, snapshot: &Object, next: &mut Successors<'a>) -> Vec<&'a Object> {
+        let (mut found, mut at) = (Vec::from_iter(self.segment(snapshot.run.id, snapshot.number)), 0);
+        while let Some(segment) = found.get(at) {
+            found.extend(next.remove(&(segment.run.id, segment.number + 1)).unwrap_or_default());
+            at += 1;
+        }
+        found.sort_by_key(|segment| segment.began);
+        found
+    }
+
+    /// Adds the stretches of a snapshot's chains, and removes the other snapshots on them from `left`.
+    fn follow(snapshot: &Object, segments: Vec<&Object>, left: &mut Vec<Object>, stretches: &mut Vec<Stretch>) {
         let at = |revision, time| Stretch {
             cluster: snapshot.run.cluster,
             history: snapshot.run.history,
@@ -358,7 +377,7 @@ impl Catalog {
         };
         let mut open = Stretch { snapshots: 1, bytes: snapshot.bytes, ..at(snapshot.last, snapshot.ended) };
         let mut passed = Vec::new();
-        for segment in self.chain(snapshot) {
+        for segment in segments {
             let (revision, time) = (open.revisions[1].max(segment.last), open.times[1].max(segment.ended));
             if segment.began - open.times[1] > UNRECORDED_MILLIS_MAX {
                 let (revisions, times) = ([open.revisions[1], revision], [open.times[1], time]);

@@ -70,7 +70,7 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
 }
 
 #[test]
-fn list_shows_the_times_that_the_own_chains_of_snapshots_have() {
+fn list_shows_exactly_the_times_that_can_be_restored() {
     for seed in 0..200 {
         let mut random = StdRng::seed_from_u64(seed);
         let catalog = catalog(random_backup(&mut random).into_iter().filter(|_| random.random_ratio(19, 20)));
@@ -79,10 +79,9 @@ fn list_shows_the_times_that_the_own_chains_of_snapshots_have() {
             let has = |kind, ends: i64| {
                 stretches.iter().any(|it| it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time))
             };
-            let plan = catalog.goal(Moment::Time(time), None).and_then(|goal| catalog.plan(&goal));
-            let is_listed = plan.is_some_and(|plan| plan.run.is_none());
-            assert_eq!(has(StretchKind::Complete, 0), is_listed, "seed {seed}, time {time}");
-            assert!(!(has(StretchKind::Gap, 1) && is_listed), "seed {seed}, time {time}");
+            let expected = is_restorable(&catalog, time);
+            assert_eq!(has(StretchKind::Complete, 0), expected, "seed {seed}, time {time}");
+            assert!(!(has(StretchKind::Gap, 1) && expected), "seed {seed}, time {time}");
         }
     }
 }
@@ -124,7 +123,11 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
     let (old, new) = (run(first, &[(2, 10), (3, 20)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 21), (4, 30)]));
     // The new process dies before its first snapshot is uploaded.
     assert!(is_restorable(&catalog([&old, &new[1..]].concat()), 30));
-    // So does a third one, which begins later.
+    // The old one is killed after one more segment, and before the first snapshot of the new one.
+    let late = Object { is_snapshot: true, ..new[2] };
+    let stretches = catalog([&old, &new[1..], &[late]].concat()).stretches();
+    assert_eq!(stretches.iter().map(|it| (it.kind, it.times)).collect::<Vec<_>>(), [(StretchKind::Complete, [10, 30])]);
+    // A third one begins later, and dies before its snapshot too.
     let (longer, third) =
         (run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]), run(Run { id: 3, parent: 1, fork: 3, ..first }, &[(5, 41), (6, 50)]));
     assert!(is_restorable(&catalog([&longer, &new[1..], &third[1..]].concat()), 50));
