@@ -355,19 +355,23 @@ impl Catalog {
         stretches
     }
 
-    /// The segments of all chains of a snapshot, in the order of their beginnings. They leave `next`.
-    fn all_chains<'a>(&'a self, snapshot: &Object, next: &mut Successors<'a>) -> Vec<&'a Object> {
-        let (mut found, mut at) = (Vec::from_iter(self.segment(snapshot.run.id, snapshot.number)), 0);
-        while let Some(segment) = found.get(at) {
-            found.extend(next.remove(&(segment.run.id, segment.number + 1)).unwrap_or_default());
-            at += 1;
+    /// The segments of all chains of a snapshot, each after the earliest time that it can restore, and sorted by that.
+    /// They leave `next`.
+    fn all_chains<'a>(&'a self, snapshot: &Object, next: &mut Successors<'a>) -> Vec<(Millis, &'a Object)> {
+        // The segments to visit, each with the time that its chain has reached before it.
+        let mut open = Vec::from_iter(self.segment(snapshot.run.id, snapshot.number).map(|segment| (snapshot.ended, segment)));
+        let mut found = Vec::new();
+        while let Some((time, segment)) = open.pop() {
+            found.push((if segment.began - time > UNRECORDED_MILLIS_MAX { segment.began } else { time }, segment));
+            let successors = next.remove(&(segment.run.id, segment.number + 1)).unwrap_or_default();
+            open.extend(successors.into_iter().map(|successor| (time.max(segment.ended), successor)));
         }
-        found.sort_by_key(|segment| segment.began);
+        found.sort_by_key(|(from, _)| *from);
         found
     }
 
     /// Adds the stretches of a snapshot's chains, and removes the other snapshots on them from `left`.
-    fn follow(snapshot: &Object, segments: Vec<&Object>, left: &mut Vec<Object>, stretches: &mut Vec<Stretch>) {
+    fn follow(snapshot: &Object, segments: Vec<(Millis, &Object)>, left: &mut Vec<Object>, stretches: &mut Vec<Stretch>) {
         let at = |revision, time| Stretch {
             cluster: snapshot.run.cluster,
             history: snapshot.run.history,
@@ -377,9 +381,9 @@ impl Catalog {
         };
         let mut open = Stretch { snapshots: 1, bytes: snapshot.bytes, ..at(snapshot.last, snapshot.ended) };
         let mut passed = Vec::new();
-        for segment in segments {
+        for (from, segment) in segments {
             let (revision, time) = (open.revisions[1].max(segment.last), open.times[1].max(segment.ended));
-            if segment.began - open.times[1] > UNRECORDED_MILLIS_MAX {
+            if from > open.times[1] {
                 let (revisions, times) = ([open.revisions[1], revision], [open.times[1], time]);
                 stretches.extend([open, Stretch { kind: StretchKind::WithoutTimes, revisions, times, ..at(0, 0) }]);
                 open = at(revision, time);

@@ -148,6 +148,15 @@ fn time_at_which_no_process_followed_is_refused() {
 }
 
 #[test]
+fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
+    let first = Run { id: 1, history: 1, ..Run::default() };
+    let (old, new) = (run(first, &[(2, 10), (3, 4000)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(4, 7000)]));
+    let catalog = catalog([old, new].concat());
+    assert!(!is_restorable(&catalog, 5000));
+    assert!(catalog.stretches().iter().any(|it| (it.kind, it.times) == (StretchKind::WithoutTimes, [4000, 7000])));
+}
+
+#[test]
 fn only_exact_names_are_objects() {
     let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff.zst.age";
     let object = Object::parse(name).unwrap();
