@@ -31,8 +31,8 @@ const HEADER_BYTES: usize = 6;
 const TRAILER_BYTES: usize = 5;
 /// This level leaves literal bytes as they are. Decoding them would take a third of the time of a read.
 const LEVEL: i32 = -1;
-/// Shorter records stay plain.
-const RECORD_BYTES_MIN: usize = 200;
+/// Shorter records stay plain. Compressing them would take a tenth of the CPU time of a put, and save few bytes.
+const RECORD_BYTES_MIN: usize = 512;
 /// A compressed record is padded to at least its plain length divided by this number. So the space
 /// quota also limits the size of backups, and the work of reading everything.
 const RATIO_MAX: usize = 16;
