@@ -54,7 +54,7 @@ pub(crate) use self::{
     admission::{
         pinned_records::PinnedRecords,
         response_budget::{ReadShare, ReadTurn, Reservation, ResponseBudget},
-        write_admission::{WAIT_MAX, WriteQueue},
+        write_admission::WriteQueue,
     },
     assembly::AssemblyError,
     consensus::{measured_log::MeasuredLog, peer_handler::PeerHandler},

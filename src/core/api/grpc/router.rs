@@ -7,7 +7,6 @@ use std::{
 };
 
 use http::{Request, Response};
-use http_body_util::BodyExt;
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer,
@@ -26,7 +25,7 @@ use super::{
     credentials::requires_leader,
     error::ApiError,
     leader_loss::LeaderLoss,
-    unary::{ANY_SIZE, GrpcBody, HttpFuture, NESTED_BYTES_MAX, respond, serve_unary},
+    unary::{Decode, GrpcBody, HttpFuture, serve_unary},
 };
 use crate::{
     api::{
@@ -36,7 +35,7 @@ use crate::{
         extensions::ExtensionsService,
         health_check::HealthCheck,
         kv::{
-            encoding::{PutResponse, RangeStreamResponse},
+            encoding::RangeStreamResponse,
             range::range,
             range_stream,
             txn::txn,
@@ -47,13 +46,9 @@ use crate::{
         reflection::ReflectionService,
         watch::WatchService,
     },
-    listener::{
-        call_metrics::RequestBody,
-        connection_info::{ConnectionInfo, add_connection},
-        gzip::take_gzip_header,
-    },
+    listener::{call_metrics::RequestBody, connection_info::add_connection, gzip::take_gzip_header},
     security::audit::Change,
-    server::{ServerHandle, Stage, WAIT_MAX},
+    server::ServerHandle,
 };
 
 /// All services of the client port.
@@ -127,15 +122,12 @@ impl Service<Request<RequestBody>> for GrpcRouter {
 fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
     match request.uri().path() {
         "/etcdserverpb.KV/Range" => {
-            serve_unary(request, server, ANY_SIZE, |server, credentials, request| range(server, credentials, request, true))
+            serve_unary(request, server, Decode::Flat, |server, credentials, request| range(server, credentials, request, true))
         }
-        "/etcdserverpb.KV/Put" | "/etcdserverpb.KV/Txn" if is_flooding(&server, &request.body().connection) => {
-            refuse_unread(request.into_body(), server)
-        }
-        "/etcdserverpb.KV/Put" => serve_unary(request, server, ANY_SIZE, audited(put, Change::put)),
-        "/etcdserverpb.KV/DeleteRange" => serve_unary(request, server, ANY_SIZE, audited(delete_range, Change::delete)),
-        "/etcdserverpb.KV/Txn" => serve_unary(request, server, NESTED_BYTES_MAX, txn),
-        "/etcdserverpb.KV/Compact" => serve_unary(request, server, ANY_SIZE, audited(compact, Change::compact)),
+        "/etcdserverpb.KV/Put" => serve_unary(request, server, Decode::Put, audited(put, Change::put)),
+        "/etcdserverpb.KV/DeleteRange" => serve_unary(request, server, Decode::Flat, audited(delete_range, Change::delete)),
+        "/etcdserverpb.KV/Txn" => serve_unary(request, server, Decode::Txn, txn),
+        "/etcdserverpb.KV/Compact" => serve_unary(request, server, Decode::Flat, audited(compact, Change::compact)),
         "/etcdserverpb.KV/RangeStream" => {
             let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
                 .apply_max_message_size_config(Some(server.limits.message_bytes_max()), Some(usize::MAX));
@@ -143,25 +135,6 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
         }
         _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
     }
-}
-
-/// Whether the connection has so many waiting writes that another one would time out. With an audit
-/// log this is never true, because a request must be decoded to be logged.
-fn is_flooding(server: &ServerHandle, connection: &ConnectionInfo) -> bool {
-    server.write_admission.waiting() > 0 && server.auth.audit().is_none() && connection.usage.writes().is_full()
-}
-
-/// Refuses a write without decoding it. It waits as long as a decoded write would, so that its
-/// client does not repeat it at once.
-fn refuse_unread(mut body: RequestBody, server: ServerHandle) -> HttpFuture {
-    Box::pin(async move {
-        // The body is discarded, because unread data would block the other calls of the connection.
-        while body.frame().await.is_some_and(|frame| frame.is_ok()) {}
-        Stage::Admission.begin();
-        server.clock.sleep(WAIT_MAX).await;
-        server.metrics.writes_refused.inc();
-        Ok(respond::<PutResponse>(Err(ApiError::TooManyRequests.into())).map(GrpcBody::Unary))
-    })
 }
 
 /// Whether a learner may serve the method. It serves only its own, possibly outdated data, and its

@@ -32,21 +32,28 @@ use crate::{
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 const PREFIX_BYTES: usize = 5;
-/// The `inline_max` for flat messages. Even large ones are decoded quickly.
-pub(crate) const ANY_SIZE: usize = usize::MAX;
-/// The `inline_max` for messages that may contain any number of others, such as transactions.
-/// Decoding them takes much more time and memory than their size suggests.
+/// A larger message that may contain any number of others, such as a transaction, is decoded on a
+/// blocking thread. That takes much more time and memory than its size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
 /// Large messages that may wait to be decoded.
 const DECODES_WAITING_MAX: usize = 256;
 
+/// The kinds of messages that differ in when and where they are decoded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Decode {
+    /// At once. Even a large one is decoded quickly.
+    Flat,
+    /// At once, unless its connection floods the member with writes.
+    Put,
+    /// Like a put, but on a blocking thread above [`NESTED_BYTES_MAX`].
+    Txn,
+}
+
 /// Serves a unary call: checks its metadata, reads its message, runs `handler` and responds.
-///
-/// A message above `inline_max` bytes is decoded on a blocking thread.
 pub(crate) fn serve_unary<Q, A, F>(
     request: Request<RequestBody>,
     server: ServerHandle,
-    inline_max: usize,
+    kind: Decode,
     handler: impl FnOnce(ServerHandle, RequestCredentials, Q) -> F + Send + 'static,
 ) -> HttpFuture
 where
@@ -58,7 +65,17 @@ where
     Box::pin(async move {
         let answer = async {
             check_metadata(&server, &headers)?;
-            let request = read_message(&headers, &mut body, server.limits.message_bytes_max(), inline_max).await?;
+            let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
+            // With an audit log, a request must be decoded to be logged.
+            if kind != Decode::Flat && body.connection.usage.writes().is_full() && server.auth.audit().is_none() {
+                let connection = Arc::clone(&body.connection);
+                drop((headers, body, bytes));
+                Stage::Admission.begin();
+                Box::pin(connection.usage.writes().delay_refusal(&server.clock)).await;
+                server.metrics.writes_refused.inc();
+                return Err(Unavailable::TooManyRequests.into());
+            }
+            let request = decode(bytes, kind).await?;
             Stage::Check.begin();
             let credentials =
                 RequestCredentials::of_connection(&server, &headers, Some(Arc::clone(&body.connection)), body.certificate());
@@ -70,20 +87,9 @@ where
     })
 }
 
-/// Reads the single message of a request.
-///
-/// A message above `inline_max` bytes is decoded by [`decode_blocking`].
-///
-/// # Errors
-/// `ResourceExhausted` above `bytes_max`, `Unimplemented` for a compression, and `Internal` if the
-/// message is incomplete or malformed. The texts are those of gRPC for Go.
-async fn read_message<B, Q>(headers: &HeaderMap, body: B, bytes_max: usize, inline_max: usize) -> Result<Q, Status>
-where
-    B: Body<Data = Bytes, Error: Into<StdError>>,
-    Q: Message + Default + 'static,
-{
-    let bytes = read_bytes(headers, body, bytes_max).await?;
-    let is_large = bytes.len() > inline_max;
+/// Decodes a request. The text of the error is that of gRPC for Go.
+async fn decode<Q: Message + Default + 'static>(bytes: Bytes, kind: Decode) -> Result<Q, Status> {
+    let is_large = kind == Decode::Txn && bytes.len() > NESTED_BYTES_MAX;
     let decode =
         move || Q::decode(bytes).map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")));
     if is_large { decode_blocking(decode).await } else { decode() }
@@ -105,6 +111,11 @@ pub(crate) async fn decode_blocking<T: Send + 'static>(
     run_blocking(move || Ok((decode()?, turn))).await.map(|(decoded, _)| decoded)
 }
 
+/// Reads the single message of a request.
+///
+/// # Errors
+/// `ResourceExhausted` above `bytes_max`, `Unimplemented` for a compression, and `Internal` if the
+/// message is incomplete. The texts are those of gRPC for Go.
 async fn read_bytes<B>(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Bytes, Status>
 where
     B: Body<Data = Bytes, Error: Into<StdError>>,
@@ -363,7 +374,9 @@ mod tests {
 
     fn read(body: Vec<u8>, max: usize) -> Result<PutRequest, Status> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        runtime.block_on(read_message(&HeaderMap::new(), Full::new(Bytes::from(body)), max, ANY_SIZE))
+        runtime.block_on(async {
+            decode(read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?, Decode::Put).await
+        })
     }
 
     #[test]
@@ -377,17 +390,15 @@ mod tests {
                 bytes.chunks(size).map(|part| Ok::<_, Infallible>(Frame::data(Bytes::copy_from_slice(part)))).collect();
             let body = StreamBody::new(tokio_stream::iter(frames));
             let headers = HeaderMap::new();
-            let read = read_message::<_, PutRequest>(&headers, body, 4096, ANY_SIZE);
-            assert_eq!(runtime.block_on(read).unwrap(), request);
+            assert_eq!(runtime.block_on(read_bytes(&headers, body, 4096)).unwrap(), request.encode_to_vec());
         }
     }
 
     #[tokio::test]
     async fn a_large_message_is_decoded_on_a_thread_as_well_as_inline() {
-        let request = PutRequest { key: "k".into(), value: vec![7; 3000].into(), ..PutRequest::default() };
-        for inline_max in [ANY_SIZE, 10] {
-            let body = Full::new(Bytes::from(framed(&request)));
-            assert_eq!(read_message::<_, PutRequest>(&HeaderMap::new(), body, 4096, inline_max).await.unwrap(), request);
+        let request = PutRequest { key: "k".into(), value: vec![7; NESTED_BYTES_MAX].into(), ..PutRequest::default() };
+        for kind in [Decode::Flat, Decode::Txn] {
+            assert_eq!(decode::<PutRequest>(request.encode_to_vec().into(), kind).await.unwrap(), request);
         }
     }
 

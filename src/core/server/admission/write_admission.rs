@@ -13,8 +13,8 @@
 //! - A write that has waited for [`WAIT_MAX`] in a long queue is refused. It is not refused at once,
 //!   because clients would send it again at once, and the refusals would use up the CPU.
 //! - After a refusal, the queue of that connection is limited to the number of its writes that were
-//!   admitted in half that time. Further puts and transactions are refused after the same wait, but
-//!   are not decoded.
+//!   admitted in half that time. Further puts and transactions are refused without being decoded,
+//!   after a wait of 1 to 4 s.
 //!
 //! The part that a write takes is an estimate of the work that it causes on every member
 //! ([`cost_of`]). A small request can cause much work: it may compare a million keys, or write a
@@ -46,7 +46,10 @@ const CAPACITY: usize = 8192;
 /// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1 KiB.
 const WAITING_KIB_MAX: usize = 256 * 1024;
 /// How long a write waits in a long queue.
-pub(crate) const WAIT_MAX: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(1);
+/// A refusal waits this much longer for each other one of its connection, but ends before etcdctl's timeout of 5 s.
+const DELAY_PER_REFUSAL: Duration = Duration::from_millis(5);
+const REFUSAL_DELAY_MAX: Duration = Duration::from_secs(4);
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
@@ -79,14 +82,24 @@ pub struct WriteQueue {
     /// Counts the writes that were admitted after waiting.
     admitted: AtomicUsize,
     /// The queue length beyond which a write would time out. It is 0, which means no limit, unless
-    /// a write was refused since the queue was last empty.
+    /// a write was refused since both `waiting` and `refused` were last 0.
     useful_length: AtomicUsize,
+    /// The writes in [`Self::delay_refusal`].
+    refused: AtomicUsize,
 }
 
 impl WriteQueue {
     /// Whether another write would time out in this queue. Such a write need not be decoded then.
     pub fn is_full(&self) -> bool {
         (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
+    }
+
+    /// Waits before a write is refused without being decoded. The more of them wait, the longer. A
+    /// client has a limited number of calls in progress, so fewer arrive.
+    pub(crate) async fn delay_refusal(&self, clock: &Clock) {
+        let others = self.refused.fetch_add(1, Relaxed) as u32;
+        scopeguard::defer! { self.refused.fetch_sub(1, Relaxed); }
+        clock.sleep(REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others)).await;
     }
 }
 
@@ -133,7 +146,7 @@ impl WriteAdmission {
 
     async fn wait(&self, cost: u32, queue: &WriteQueue, clock: &Clock, timeout: Duration) -> Result<WritePermit, Unavailable> {
         let _counted = Arc::clone(&self.waiting);
-        if queue.waiting.fetch_add(1, Relaxed) == 0 {
+        if queue.waiting.fetch_add(1, Relaxed) == 0 && queue.refused.load(Relaxed) == 0 {
             queue.useful_length.store(0, Relaxed);
         }
         scopeguard::defer! { queue.waiting.fetch_sub(1, Relaxed); }
@@ -276,6 +289,23 @@ mod tests {
         let steps =
             [Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, TIMEOUT].map(|wait| (refused_after(wait), admission.local.is_full()));
         assert_eq!(steps, [(0, false), (10, true), (0, true), (SHORT_QUEUE, false)]);
+    }
+
+    #[test]
+    fn limit_of_a_queue_lasts_while_refusals_wait_and_more_of_them_wait_longer() {
+        let start = now();
+        let time = Arc::new(SimulatedClock::new(start, 0));
+        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
+        let (queue, _full) = (&admission.local, admission.admit(ALL, None, &clock, TIMEOUT).now_or_never().unwrap());
+        let is_limited =
+            || admission.admit(ALL, None, &clock, TIMEOUT).now_or_never().is_none() && queue.useful_length.load(Relaxed) > 0;
+        queue.useful_length.store(USEFUL_LENGTH_MIN, Relaxed);
+        let mut refusals: Vec<_> = (0..1000).map(|_| Box::pin(queue.delay_refusal(&clock).fuse())).collect();
+        let steps = [Duration::ZERO, WAIT_MAX, 2 * WAIT_MAX, REFUSAL_DELAY_MAX].map(|wait| {
+            time.set(start + wait, 0);
+            (refusals.iter_mut().filter_map(FutureExt::now_or_never).count(), is_limited())
+        });
+        assert_eq!(steps, [(0, true), (1, true), (200, true), (799, false)]);
     }
 
     #[test]
