@@ -1,10 +1,16 @@
-//! Background work: tasks, and low-priority threads for long-running work.
+//! Background work: tasks, low-priority threads for long-running work, and the return of free memory.
 
-use std::{io, thread};
+use std::{
+    cell::Cell,
+    io, thread,
+    time::{Duration, Instant},
+};
 
 use futures_util::FutureExt;
 use tokio::task::JoinHandle;
 use tracing::debug;
+
+use crate::clock;
 
 /// Niceness of background threads. Such a thread gets about a fifth of the CPU time of a busy
 /// normal thread.
@@ -13,6 +19,27 @@ use tracing::debug;
 /// the CPU time. With an even smaller share, a snapshot would take so long that the log entries
 /// after it are discarded meanwhile.
 const NICENESS: i32 = 7;
+/// The shortest time between two returns of a thread's free memory.
+pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Returns this thread's free memory to the system, unless it has just done so.
+///
+/// mimalloc looks at the pages of a thread only while that allocates. After a burst, each idle thread would keep up to 10 MB.
+#[expect(unsafe_code, reason = "the allocators have no safe interface to this")]
+pub(crate) fn return_free_memory() {
+    thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
+    let now = clock::now();
+    if DUE.get().is_none_or(|due| due <= now) {
+        DUE.set(Some(now + RETURN_INTERVAL));
+        // SAFETY: it may be called at any time, and frees only what is not in use.
+        unsafe { libmimalloc_sys::mi_collect(true) };
+        // SAFETY: the same holds for the allocator of the C libraries.
+        #[cfg(target_env = "gnu")]
+        unsafe {
+            libc::malloc_trim(0)
+        };
+    }
+}
 
 /// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
 /// compiled again for each of them.

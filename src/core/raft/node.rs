@@ -175,6 +175,7 @@ impl Node {
         self.deferred.tick(DEFERRED_FOR_ELECTIONS * self.options.election_ticks);
         self.last_contact.tick();
         self.probes.tick();
+        self.shrink_window();
         if self.may_campaign() {
             self.set_election_timeout();
             self.raw.tick();
@@ -359,11 +360,8 @@ impl Node {
         while self.unsynced.front().is_some_and(|&waiting| waiting <= number) {
             self.unsynced.pop_front();
         }
-        let raft = &self.raw.raft;
-        let followers =
-            raft.prs().iter().filter(|(_, peer)| raft.state == StateRole::Leader && peer.state == ProgressState::Replicate);
-        let needed = followers.map(|(_, peer)| peer.matched).fold(self.applied, u64::min);
-        self.raw.mut_store().persisted(number, needed);
+        self.raw.mut_store().persisted(number);
+        self.shrink_window();
         self.on_persist(number);
         while self.held.front().is_some_and(|held| held.after <= number) {
             let held = self.held.pop_front().expect("just seen");
@@ -373,6 +371,15 @@ impl Node {
             self.out.committed.extend(held.committed);
         }
         self.advance_applied();
+    }
+
+    /// Drops entries from memory that are applied here, and that all active followers have.
+    fn shrink_window(&mut self) {
+        let raft = &self.raw.raft;
+        let followers =
+            raft.prs().iter().filter(|(_, peer)| raft.state == StateRole::Leader && peer.state == ProgressState::Replicate);
+        let needed = followers.map(|(_, peer)| peer.matched).fold(self.applied, u64::min);
+        self.raw.mut_store().shrink_window(needed);
     }
 
     fn on_persist(&mut self, number: u64) {

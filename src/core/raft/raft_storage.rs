@@ -110,12 +110,15 @@ impl RaftStorage {
         self.unwritten.push_back((number, point.index + 1));
     }
 
-    /// Records that writes up to `number` are durable, and shrinks the window. Entries below `needed`
-    /// are applied, and all active followers have them.
-    pub(crate) fn persisted(&mut self, number: u64, needed: u64) {
+    /// Records that writes up to `number` are durable.
+    pub(crate) fn persisted(&mut self, number: u64) {
         while self.unwritten.front().is_some_and(|&(waiting, _)| waiting <= number) {
             self.unwritten.pop_front();
         }
+    }
+
+    /// Drops durable entries from memory. Those below `needed` are applied, and all active followers have them.
+    pub(crate) fn shrink_window(&mut self, needed: u64) {
         let evictable = self.unwritten.iter().map(|&(_, first)| first).min().unwrap_or(u64::MAX);
         while let Some(index) = self.window.front().map(|entry| entry.index).filter(|index| *index < evictable)
             && self.window_bytes > self.window_bytes_max / if index < needed { UNNEEDED_PART } else { 1 }

@@ -10,8 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crossbeam_channel::Sender;
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
     admission::{response_budget::ResponseBudget, write_admission::WriteAdmission},
@@ -20,6 +20,7 @@ use super::{
         node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
         peer_handler::PeerHandler,
         pending_requests::{PendingRequests, first_proposal_id},
+        shared_reads::SharedReads,
         tasks::ApplyTask,
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
@@ -110,7 +111,7 @@ impl Assembly {
         let received = Arc::new(ReceivedSnapshots::new(Arc::clone(&files)));
         let pending_requests =
             Arc::new(PendingRequests::new(first_proposal_id(identity.member_id, clock.unix_millis()), limits.request_timeout));
-        let (tasks, task_queue) = crossbeam_channel::unbounded();
+        let (tasks, task_queue) = unbounded_channel();
         let wiring = wiring(tasks, &pending_requests, &received, &transport, start_writer, &clock, &metrics);
         let (node, mut raft) = NodeLoop::new(options, log, applied.clone(), wiring)?;
         if state.members.read().is_removed(identity.member_id) {
@@ -145,6 +146,7 @@ impl Assembly {
             auth,
             response_budget: Arc::clone(&response_budget),
             write_admission: WriteAdmission::default(),
+            shared_reads: SharedReads::default(),
             on_fault,
         });
         let inbound = Arc::new(PeerHandler {
@@ -197,7 +199,7 @@ impl Assembly {
 
 /// Connects the raft thread with the apply thread, the other members and the waiting requests.
 fn wiring(
-    tasks: Sender<(Instant, ApplyTask)>,
+    tasks: UnboundedSender<(Instant, ApplyTask)>,
     pending_requests: &Arc<PendingRequests>,
     received: &Arc<ReceivedSnapshots>,
     transport: &SharedTransport,

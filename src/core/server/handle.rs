@@ -19,9 +19,9 @@ use super::{
     },
     apply::apply_progress::ApplyProgress,
     consensus::{
-        mailbox::ReadError,
         node_handle::NodeHandle,
         pending_requests::{Delivery, PendingRequests},
+        shared_reads::{Confirmation, SharedReads},
     },
     corruption::compact_hashes::CompactHashes,
     disk::{flusher::FlushSignal, sweep_progress::SweepProgress},
@@ -109,6 +109,7 @@ pub struct ServerParts {
     pub auth: Arc<Authenticator>,
     pub response_budget: Arc<ResponseBudget>,
     pub write_admission: WriteAdmission,
+    pub shared_reads: SharedReads,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
     /// Stops this member, with the reason for the log.
@@ -248,7 +249,7 @@ impl ServerHandle {
     async fn refuse_unauthenticated(&self, author: &Author, command: &Command) -> Result<Option<Refusal>, Unavailable> {
         let Some(refusal) = self.state.refusal_without_user(author, command) else { return Ok(None) };
         self.check_size(&Proposal { id: u64::MAX, author: Author::default(), command: command.clone() }.encode())?;
-        Box::pin(self.linearizable()).await?;
+        self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
     }
 
@@ -265,29 +266,24 @@ impl ServerHandle {
         if self.decides_alone() {
             return Ok(());
         }
-        // In a box, so that the future of each read of a lone member stays small.
-        Box::pin(self.confirm_read()).await
+        Stage::ReadIndex.begin();
+        let confirm = |is_closed| self.clone().confirm_reads(is_closed);
+        let (index_known, confirmed) = self.shared_reads.join(self.clock.now(), confirm).await;
+        index_known.inspect(|time| Stage::ApplyQueue.began_at(*time));
+        confirmed.inspect(|()| _ = Stage::Check.begin()).inspect_err(|_| self.metrics.read_indexes_failed.inc())
     }
 
-    async fn confirm_read(&self) -> Result<(), Unavailable> {
+    /// Gets a read index for a group of reads, and waits until it is applied.
+    async fn confirm_reads(self, is_closed: Arc<AtomicBool>) -> Confirmation {
+        let mut index_known = None;
         let confirmed = async {
-            Stage::ReadIndex.begin();
-            let index = self.node.read_index().await?;
-            Stage::ApplyQueue.begin();
+            let index = self.node.read_index(is_closed).await?;
+            index_known = Some(clock::now());
             self.progress.reached(index).await;
-            Stage::Check.begin();
             Ok(())
         };
-        let confirmed = match self.clock.timeout(self.limits.request_timeout, confirmed).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(match error {
-                ReadError::LeaderChanged => Unavailable::LeaderChanged,
-                ReadError::Stopped => Unavailable::Stopped,
-                ReadError::QueueFull => Unavailable::TooManyRequests,
-            }),
-            Err(_) => Err(Unavailable::Timeout),
-        };
-        confirmed.inspect_err(|_| self.metrics.read_indexes_failed.inc())
+        let confirmed = self.clock.timeout(self.limits.request_timeout, confirmed).await;
+        (index_known, confirmed.unwrap_or(Err(Unavailable::Timeout)))
     }
 
     fn decides_alone(&self) -> bool {

@@ -115,8 +115,8 @@ pub(crate) async fn identify(server: &ServerHandle, credentials: Credentials<'_>
 
 async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginError> {
     let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
-    // A token of etcd mode names the entry before its own.
-    let issued = index.saturating_add(server.state.is_etcd_mode().into());
+    // A token of etcd mode names the entry before its own. Older tokens need not take the lock of the mode.
+    let issued = index.saturating_add((server.progress.index() <= index && server.state.is_etcd_mode()).into());
     if server.progress.index() < issued {
         // Another member issued the token, and its entry is not applied here yet. An
         // uncommitted token is not valid.

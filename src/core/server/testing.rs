@@ -65,6 +65,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         auth: Arc::default(),
         response_budget: ResponseBudget::new(1000),
         write_admission: Default::default(),
+        shared_reads: Default::default(),
         metrics: Arc::new(Metrics::new(&[], false)),
         clock,
     }

@@ -1,17 +1,16 @@
 //! Memory of this process: its limit, and returning unused memory to the system.
 
-use std::{fs, hint::black_box, time::Duration};
+use std::{fs, thread, time::Duration};
 
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::{runtime::Handle, time::sleep};
 
-use crate::limits;
+use crate::{
+    background::{RETURN_INTERVAL, return_free_memory, spawn_task},
+    limits,
+};
 
-/// Interval at which free memory is returned.
-const RETURN_INTERVAL: Duration = Duration::from_secs(1);
-/// Size of the allocation in [`return_free_memory`]. It is large enough to get its own page from
-/// the allocator.
-const PAGE_BYTES: usize = 1 << 20;
-
+/// About how long it takes to wake a thread.
+const WAKE_TIME: Duration = Duration::from_micros(50);
 /// Memory limits of the control group of a container or service: cgroup v2, then v1.
 const GROUP_LIMITS: [&str; 2] = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
 
@@ -37,17 +36,31 @@ pub(crate) fn avoid_huge_pages() {
     }
 }
 
-/// Makes the allocator return free memory to the system, as long as the member runs.
-///
-/// mimalloc does so only when one of its pages becomes free. An idle member would keep the memory
-/// of earlier large responses. So this task allocates and frees a page without touching it, which
-/// costs almost nothing.
-pub(crate) async fn return_free_memory() {
-    let mut ticks = interval(RETURN_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+/// Makes glibc return the large blocks of the C libraries. By default it raises these limits as they are
+/// reached, and would keep 12 MB after zstd has trained one dictionary.
+pub(crate) fn limit_heap_of_libraries() {
+    #[cfg(target_env = "gnu")]
+    for (option, bytes) in [(libc::M_MMAP_THRESHOLD, 2 << 20), (libc::M_TRIM_THRESHOLD, 4 << 20)] {
+        // SAFETY: it takes glibc's lock, and changes only later allocations.
+        #[expect(unsafe_code, reason = "glibc has no safe interface to its options")]
+        unsafe {
+            libc::mallopt(option, bytes);
+        }
+    }
+}
+
+/// Makes the threads of this runtime return their free memory, as long as the member runs.
+pub(crate) async fn return_memory_of_workers() {
+    let workers = Handle::current().metrics().num_workers() as u32;
     loop {
-        ticks.tick().await;
-        drop(black_box(Vec::<u8>::with_capacity(PAGE_BYTES)));
+        sleep(RETURN_INTERVAL).await;
+        for _ in 0..workers {
+            spawn_task(async move {
+                return_free_memory();
+                // This leaves the other tasks to the other threads.
+                thread::sleep(WAKE_TIME * workers);
+            });
+        }
     }
 }
 

@@ -89,6 +89,7 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> Result<(), ServeError> {
     open_files::raise_limit();
     memory::avoid_huge_pages();
+    memory::limit_heap_of_libraries();
     if needs_new_layout(&config.data_dir) {
         DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
     }
@@ -153,7 +154,9 @@ fn serve(
     let member = RunningMember::start(config, new_member, stop, &metrics, peers.handle(), &member_tls)?;
     let server = member.server().clone();
     clients.spawn(run_background_jobs(server.clone()).boxed());
-    clients.spawn(memory::return_free_memory().boxed());
+    for runtime in [clients, peers] {
+        runtime.spawn(memory::return_memory_of_workers().boxed());
+    }
     if is_restart {
         clients.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed());
     }

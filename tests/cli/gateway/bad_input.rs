@@ -32,6 +32,8 @@ async fn errors_say_what_is_wrong_and_where() {
         let answer = read(send(&endpoint, post("/v3/kv/put", &[], body)).await).await;
         assert_eq!(answer, (400, json!({"code": 3, "message": text})), "{body}");
     }
+    let (status, renewal) = read(send(&endpoint, post("/v3/lease/keepalive", &[], r#"{"ID":"x"}"#)).await).await;
+    assert!(renewal.to_string().contains("malformed request: invalid digit"), "{status} {renewal}");
     let timeout = read(send(&endpoint, post("/v3/kv/range", &[("grpc-timeout", "soon")], "{}")).await).await;
     assert_eq!(timeout, (400, json!({"code": 3, "message": "invalid grpc-timeout: soon"})));
 }

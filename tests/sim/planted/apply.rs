@@ -144,7 +144,7 @@ fn visit_entries(assembly: &mut Assembly, visit: impl FnMut(&mut Committed)) -> 
 
 /// Runs a task that was taken from the queue of the apply thread.
 fn run_task(assembly: &mut Assembly, task: (Instant, ApplyTask)) -> Result<bool, Fault> {
-    let (sender, receiver) = crossbeam_channel::bounded(1);
+    let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
     sender.send(task).expect("the receiver exists");
     let queue = mem::replace(&mut assembly.apply.tasks, receiver);
     let result = assembly.apply.step();

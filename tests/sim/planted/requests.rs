@@ -50,7 +50,7 @@ impl RequestBugs {
                 range.revision = 0;
             }
             (Some(Bug::ReadBeforeApplied), Call::Range(range)) if !range.serializable => {
-                range.serializable = server.node.read_index().await.is_ok();
+                range.serializable = server.node.read_index(Default::default()).await.is_ok();
             }
             (Some(Bug::ReadJoinsRound), Call::Range(range)) if !range.serializable => {
                 if let Some(index) = self.join_round(server).await {
@@ -86,7 +86,7 @@ impl RequestBugs {
             self.round.take();
         }
         let round = Rc::clone(&self.round.borrow());
-        *round.get_or_init(|| async { server.node.read_index().await.ok() }).await
+        *round.get_or_init(|| async { server.node.read_index(Default::default()).await.ok() }).await
     }
 }
 

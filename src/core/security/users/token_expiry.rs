@@ -15,10 +15,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::PoisonError,
     time::{Duration, Instant},
 };
 
-use parking_lot::Mutex;
+use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
 
 use quorate_state::auth::TokenDigest;
 
@@ -33,7 +34,7 @@ pub struct TokenExpiry {
     quarter: Duration,
     /// Age of a mark at which the tokens that were renewed before it have expired.
     expires_after: Duration,
-    state: Mutex<State>,
+    state: ShardedLock<State>,
 }
 
 #[derive(Default)]
@@ -51,7 +52,7 @@ impl TokenExpiry {
     /// Creates the expiry for tokens that stay valid for at least `lifetime` without being used.
     pub fn new(lifetime: Duration) -> Self {
         let quarter = QUARTER_MAX.min(lifetime / 4);
-        Self { quarter, expires_after: quarter * 5, state: Mutex::default() }
+        Self { quarter, expires_after: quarter * 5, state: ShardedLock::default() }
     }
 
     /// How often [`Self::mark_applied`] must be called.
@@ -61,7 +62,7 @@ impl TokenExpiry {
 
     /// Records that this member has applied the log up to `index`.
     pub(crate) fn mark_applied(&self, index: u64, now: Instant) {
-        let mut state = self.state.lock();
+        let mut state = self.write();
         // Of the marks that are old enough, only the newest is needed.
         while state.marks.get(1).is_some_and(|(marked, _)| *marked + self.expires_after <= now) {
             state.marks.pop_front();
@@ -73,17 +74,17 @@ impl TokenExpiry {
     /// Ends the tokens of all entries up to `index`. In etcd mode no entry deletes expired tokens, so
     /// a member that starts must not trust earlier ones. etcd forgets them too.
     pub(crate) fn end_until(&self, index: u64) {
-        self.state.lock().ended_until = index;
+        self.write().ended_until = index;
     }
 
     /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
     pub(crate) fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
-        self.state.lock().renewed_here.extend(tokens.into_iter().map(|digest| (digest, now)));
+        self.write().renewed_here.extend(tokens.into_iter().map(|digest| (digest, now)));
     }
 
     /// Returns the last index whose tokens have expired, or 0.
     pub(crate) fn expired_index(&self, now: Instant) -> u64 {
-        self.expired_in(&self.state.lock(), now)
+        self.expired_in(&self.read(), now)
     }
 
     fn expired_in(&self, state: &State, now: Instant) -> u64 {
@@ -94,20 +95,29 @@ impl TokenExpiry {
     /// Returns whether a token is still valid, and queues it for renewal if that is due. `renewed`
     /// is the index of the entry that issued or last renewed it.
     pub(crate) fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
-        let mut state = self.state.lock();
+        let state = self.read();
         if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
             return false;
         }
         let is_due = state.marks.back().is_some_and(|(_, index)| renewed <= *index);
-        if is_due && state.in_use.len() < RENEWED_MAX {
-            state.in_use.insert(digest);
+        if is_due && state.in_use.len() < RENEWED_MAX && !state.in_use.contains(&digest) {
+            drop(state);
+            self.write().in_use.insert(digest);
         }
         true
     }
 
     /// Takes the tokens that must be renewed now.
     pub fn take_due(&self) -> BTreeSet<TokenDigest> {
-        std::mem::take(&mut self.state.lock().in_use)
+        std::mem::take(&mut self.write().in_use)
+    }
+
+    fn read(&self) -> ShardedLockReadGuard<'_, State> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> ShardedLockWriteGuard<'_, State> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -179,7 +189,7 @@ mod tests {
         for quarter in 0..1000 {
             fixture.mark(25 * quarter, 2 + quarter);
         }
-        assert_eq!(fixture.expiry.state.lock().marks.len(), 6);
+        assert_eq!(fixture.expiry.write().marks.len(), 6);
         for number in 0..2 * RENEWED_MAX as u64 {
             let mut digest = TOKEN;
             digest[..8].copy_from_slice(&number.to_be_bytes());

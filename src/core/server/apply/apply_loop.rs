@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crossbeam_channel::{Receiver, Select};
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::apply_progress::ApplyProgress;
 use crate::{
@@ -46,8 +46,8 @@ pub(crate) type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, St
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {
-    /// Each task with the time at which it was queued.
-    pub tasks: Receiver<(Instant, ApplyTask)>,
+    /// Each task with the time at which it was queued. Unlike crossbeam's channel, this one does not spin before it sleeps.
+    pub tasks: UnboundedReceiver<(Instant, ApplyTask)>,
     /// Shared with the flusher, which locks it while it closes a generation.
     pub applier: Arc<Mutex<Applier>>,
     pub backend: Arc<Backend>,
@@ -78,11 +78,7 @@ impl ApplyLoop {
     /// # Errors
     /// The [`Fault`] for which the member must stop.
     pub fn run(mut self) -> Result<(), Fault> {
-        // `recv` would spin and yield before it sleeps. That costs a tenth of the CPU time of a single write.
-        let tasks = self.tasks.clone();
-        let mut select = Select::new();
-        select.recv(&tasks);
-        while let Ok(task) = select.select().recv(&tasks) {
+        while let Some(task) = self.tasks.blocking_recv() {
             self.take(task)?;
         }
         Ok(())

@@ -4,14 +4,17 @@
 //! - Adding an item wakes the loop only if it sleeps.
 //! - Reports of progress, and reads that must wait for a round, do not wake it. The next turn finds them.
 
-use std::time::Instant;
+use std::{
+    sync::{Arc, atomic::AtomicBool},
+    time::Instant,
+};
 
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use quorate_proto::peer as wire;
 use tokio::sync::oneshot;
 
-use crate::peer::message_type;
+use crate::{peer::message_type, server::unavailable::Unavailable};
 use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 
 /// Limit of queued proposals. Further ones are refused.
@@ -29,12 +32,17 @@ const APPENDS_MAX: usize = 4096;
 const APPEND_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Limit of messages without entries, which are small.
 const MESSAGES_MAX: usize = 65_536;
-/// Limit of queued reads.
+/// Limit of queued groups of reads.
 const READS_MAX: usize = 100_000;
 /// Limit of queued membership changes.
 const CHANGES_MAX: usize = 64;
 
-pub(crate) type ReadWaiter = oneshot::Sender<Result<u64, ReadError>>;
+/// A [group of reads](super::shared_reads) that waits for a read index.
+pub(crate) struct ReadWaiter {
+    pub reply: oneshot::Sender<Result<u64, Unavailable>>,
+    /// Set before a round begins for it.
+    pub is_closed: Arc<AtomicBool>,
+}
 
 /// All queued items, by kind.
 #[derive(Default)]
@@ -155,19 +163,6 @@ pub(crate) struct ProposedChange {
     pub change: MembershipChange,
     /// The command for the state machine.
     pub context: Bytes,
-}
-
-/// Why there is no read index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
-    /// Another member leads now, so it is unknown whether the read index is complete. Retrying is
-    /// safe.
-    #[error("leadership moved while a read waited")]
-    LeaderChanged,
-    #[error("too many reads wait for consensus")]
-    QueueFull,
-    #[error("this member is stopping")]
-    Stopped,
 }
 
 /// Why the mailbox refused an item.

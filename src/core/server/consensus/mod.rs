@@ -15,4 +15,5 @@ pub(crate) mod node_loop;
 mod node_loop_tests;
 pub(crate) mod peer_handler;
 pub(crate) mod pending_requests;
+pub(crate) mod shared_reads;
 pub(crate) mod tasks;

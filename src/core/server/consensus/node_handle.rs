@@ -10,7 +10,7 @@ use quorate_proto::peer as wire;
 use tokio::sync::{oneshot, watch};
 
 use super::{
-    mailbox::{Control, Mailbox, MailboxError, ProposedChange, ReadError},
+    mailbox::{Control, Mailbox, MailboxError, ProposedChange, ReadWaiter},
     tasks::Progress,
 };
 use crate::server::unavailable::Unavailable;
@@ -61,7 +61,7 @@ impl PublishedStatus {
     /// an acknowledged write is never above the published commit index.
     pub(crate) fn update(&self, status: &Status, is_alone: bool) {
         let lone = if status.decides_alone { status.committed } else { 0 };
-        self.lone_read_index.store(lone, Ordering::Release);
+        self.lone_read_index.store(lone, Ordering::SeqCst);
         self.committed.store(status.committed, Ordering::Release);
         self.term.store(status.term, Ordering::Release);
         self.leader.store(status.leader, Ordering::Release);
@@ -114,22 +114,22 @@ impl NodeHandle {
         answer.await.ok().flatten()
     }
 
-    /// Returns an index that covers every write acknowledged before this call. A member that has
-    /// applied it may answer the read.
+    /// Returns an index that covers every write acknowledged before `is_closed` is set, which happens
+    /// during this call. A member that has applied it may answer the read.
     ///
     /// Waits for a leader and retries every half second. The caller gives up by dropping the
     /// future.
-    pub async fn read_index(&self) -> Result<u64, ReadError> {
-        let lone = self.published.lone_read_index.load(Ordering::Acquire);
-        if lone != 0 {
-            return Ok(lone);
+    pub async fn read_index(&self, is_closed: Arc<AtomicBool>) -> Result<u64, Unavailable> {
+        let lone = || self.published.lone_read_index.load(Ordering::SeqCst);
+        if lone() != 0 {
+            is_closed.store(true, Ordering::SeqCst);
+            if let index @ 1.. = lone() {
+                return Ok(index);
+            }
         }
-        let (waiter, answer) = oneshot::channel();
-        self.mailbox.read(waiter).map_err(|why| match why {
-            MailboxError::Full => ReadError::QueueFull,
-            MailboxError::Closed => ReadError::Stopped,
-        })?;
-        answer.await.unwrap_or(Err(ReadError::Stopped))
+        let (reply, answer) = oneshot::channel();
+        self.mailbox.read(ReadWaiter { reply, is_closed })?;
+        answer.await.unwrap_or(Err(Unavailable::Stopped))
     }
 
     /// Transfers leadership to `member`. A follower forwards this to its leader. There is no reply:

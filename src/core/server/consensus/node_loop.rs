@@ -30,11 +30,12 @@ use self::{
     stalled_disk::StalledDisk,
 };
 use super::{
-    mailbox::{Control, Inbox, Mailbox, ReadError, WakeOn},
+    mailbox::{Control, Inbox, Mailbox, WakeOn},
     node_handle::{NodeHandle, PublishedStatus},
     tasks::ApplyTask,
 };
 use crate::{
+    background::return_free_memory,
     clock::Clock,
     peer::{SharedTransport, message_type},
     server::{metrics::Metrics, unavailable::Unavailable},
@@ -223,6 +224,7 @@ impl NodeLoop {
     fn run(&mut self) -> Result<(), LogFault> {
         self.begin()?;
         loop {
+            return_free_memory();
             let wake_on = self.wakes_on();
             let until = if self.node.has_more_to_send() { self.wiring.clock.now() } else { self.next_tick };
             self.mailbox.take(&mut self.inbox, until, wake_on);
@@ -547,7 +549,7 @@ impl NodeLoop {
     /// Ends all waiting requests with an error.
     pub fn end(&mut self) {
         let left = self.mailbox.close();
-        self.reads.fail(ReadError::Stopped);
+        self.reads.fail(Unavailable::Stopped);
         let changes = left.changes.into_iter().map(|change| change.id);
         for id in self.queued_proposals.drain().chain(self.queued_changes.drain()).chain(left.proposal_ids).chain(changes) {
             (self.wiring.dropped)(id, Unavailable::Stopped);

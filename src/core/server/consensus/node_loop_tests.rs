@@ -16,7 +16,7 @@ use parking_lot::{Condvar, Mutex};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
 
 use super::{
-    mailbox::{FORWARDED_BYTES_MAX, ReadError},
+    mailbox::FORWARDED_BYTES_MAX,
     node_handle::NodeHandle,
     node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
     tasks::{ApplyTask, Progress},
@@ -252,7 +252,7 @@ fn single_member_applies_ten_thousand_entries_in_order() {
     eprintln!("one in flight: median {:?}, p99 {:?}", latencies[250], latencies[495]);
 
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let index = runtime.block_on(alone.handle.read_index()).unwrap();
+    let index = runtime.block_on(alone.handle.read_index(Default::default())).unwrap();
     assert_eq!(index, alone.applied.index.load(Ordering::Acquire));
     alone.stop(false);
     let log = EngineLog::open(directory.path()).unwrap();
@@ -271,7 +271,7 @@ fn sole_voter_with_a_learner_reads_at_its_commit_index() {
     voter.handle.queue_proposal(1, "put".into()).unwrap();
     voter.applied.wait_for(1);
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let index = runtime.block_on(voter.handle.read_index()).unwrap();
+    let index = runtime.block_on(voter.handle.read_index(Default::default())).unwrap();
     assert_eq!(index, voter.handle.status().committed, "it still decides alone, and says how far");
     voter.stop(false);
 }
@@ -302,7 +302,8 @@ fn three_members_accept_proposals_and_reads_everywhere() {
         members.values().for_each(|member| member.applied.wait_for(100 * round));
         let seen = members.values().map(|member| member.applied.index.load(Ordering::Acquire)).max().unwrap();
         for reader in members.values() {
-            let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, reader.handle.read_index()).await });
+            let answer =
+                runtime.block_on(async { tokio::time::timeout(TIMEOUT, reader.handle.read_index(Default::default())).await });
             assert!(answer.unwrap().unwrap() >= seen);
         }
     }
@@ -403,7 +404,7 @@ fn proposal_without_a_leader_times_out() {
     lonely.stop(true);
     assert_eq!(handle.queue_proposal(44, "put".into()), Err(Unavailable::Stopped));
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    assert_eq!(runtime.block_on(handle.read_index()), Err(ReadError::Stopped));
+    assert_eq!(runtime.block_on(handle.read_index(Default::default())), Err(Unavailable::Stopped));
 }
 
 #[test]

@@ -33,6 +33,7 @@ use super::{
     sweep_progress::{Slice, SweepProgress},
 };
 use crate::{
+    background::return_free_memory,
     clock::Clock,
     server::{
         apply::apply_progress::ApplyProgress,
@@ -298,6 +299,7 @@ impl Flusher {
             let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
             let has_work = more || is_defragmenting || self.pack()?;
             self.measure_disk()?;
+            return_free_memory();
             let first = if has_work { None } else { self.wait_for_next_flush() };
             // One flush serves all queued requests for a flush.
             for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {

@@ -124,7 +124,7 @@ mod tests {
         let mut inbox = Inbox::default();
         server.node.mailbox.take_now(&mut inbox);
         assert_eq!(inbox.reads.len(), 1, "one round at a time is asked for");
-        inbox.reads.remove(0).send(Ok(0)).expect("the call waits");
+        inbox.reads.remove(0).reply.send(Ok(0)).expect("the call waits");
     }
 
     /// Regression: another member had acknowledged the grant, but the leader told the client that

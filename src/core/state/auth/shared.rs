@@ -1,8 +1,11 @@
 //! Shares the users and roles between the apply thread and requests.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{
+    PoisonError,
+    atomic::{AtomicBool, AtomicU64, Ordering},
+};
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard};
 
 use super::{super::refusal::AuthRefusal, AuthCommand, AuthStore, Author};
 use quorate_storage::backend::Generation;
@@ -13,13 +16,14 @@ use quorate_storage::backend::Generation;
 pub struct SharedAuth {
     enabled: AtomicBool,
     revision: AtomicU64,
-    store: RwLock<AuthStore>,
+    /// Each request with a user reads it, so threads have separate locks for reading.
+    store: ShardedLock<AuthStore>,
 }
 
 impl SharedAuth {
     pub fn new(store: AuthStore) -> Self {
         let (enabled, revision) = (AtomicBool::new(store.is_enabled()), AtomicU64::new(store.revision()));
-        Self { enabled, revision, store: RwLock::new(store) }
+        Self { enabled, revision, store: ShardedLock::new(store) }
     }
 
     pub fn is_enabled(&self) -> bool {
@@ -31,13 +35,13 @@ impl SharedAuth {
         self.revision.load(Ordering::SeqCst)
     }
 
-    pub fn read(&self) -> RwLockReadGuard<'_, AuthStore> {
-        self.store.read()
+    pub fn read(&self) -> ShardedLockReadGuard<'_, AuthStore> {
+        self.store.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the store by that of a received snapshot.
     pub fn replace(&self, store: AuthStore) {
-        let mut own = self.store.write();
+        let mut own = self.store.write().unwrap_or_else(PoisonError::into_inner);
         *own = store;
         self.publish(&own);
     }
@@ -51,7 +55,7 @@ impl SharedAuth {
         is_etcd_mode: bool,
         out: &Generation,
     ) -> Result<(), AuthRefusal> {
-        let mut own = self.store.write();
+        let mut own = self.store.write().unwrap_or_else(PoisonError::into_inner);
         let verdict = own.apply(command, author, index, out);
         if self.is_enabled() && !own.is_enabled() && !is_etcd_mode {
             own.remove_guest(out);

@@ -7,9 +7,12 @@
 //! A slow round is requested again, because its request may be lost. The first answer counts, even
 //! to the first request: between distant or busy members it is only slow.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
 
-use crate::server::consensus::mailbox::{ReadError, ReadWaiter};
+use crate::server::{consensus::mailbox::ReadWaiter, unavailable::Unavailable};
 use quorate_raft::ReadReady;
 
 /// Rounds without an answer for this long are requested again.
@@ -43,6 +46,7 @@ impl PendingReads {
         if self.waiting.is_empty() || self.has_round() || leader == 0 {
             return None;
         }
+        self.waiting.iter().for_each(|waiter| waiter.is_closed.store(true, Ordering::SeqCst));
         let request = self.next_request(now);
         self.round = Some(Round { request, leader, waiters: std::mem::take(&mut self.waiting) });
         Some(request)
@@ -69,7 +73,7 @@ impl PendingReads {
         if let Some(round) = self.round.take_if(|round| round.request <= read.request) {
             for waiter in round.waiters {
                 // The caller may have given up.
-                let _ = waiter.send(Ok(read.index));
+                let _ = waiter.reply.send(Ok(read.index));
             }
         }
     }
@@ -77,8 +81,8 @@ impl PendingReads {
     /// Removes reads whose callers have given up. Returns the number of a new request if the round
     /// in progress is late.
     pub(crate) fn retry(&mut self, now: Instant) -> Option<u64> {
-        self.waiting.retain(|waiter| !waiter.is_closed());
-        self.round.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.is_closed()));
+        self.waiting.retain(|waiter| !waiter.reply.is_closed());
+        self.round.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.reply.is_closed()));
         self.round.take_if(|round| round.waiters.is_empty());
         let is_late = self.last_sent.is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
         (is_late && self.has_round()).then(|| self.next_request(now))
@@ -89,15 +93,15 @@ impl PendingReads {
     pub(crate) fn leader_changed(&mut self, leader: u64) {
         match self.round.take_if(|_| leader != 0) {
             Some(round) if round.leader == leader => self.waiting.extend(round.waiters),
-            Some(round) => round.waiters.into_iter().for_each(|waiter| _ = waiter.send(Err(ReadError::LeaderChanged))),
+            Some(round) => round.waiters.into_iter().for_each(|waiter| _ = waiter.reply.send(Err(Unavailable::LeaderChanged))),
             None => {}
         }
     }
 
-    pub(crate) fn fail(&mut self, error: ReadError) {
+    pub(crate) fn fail(&mut self, error: Unavailable) {
         let rounds = self.round.take().into_iter().flat_map(|round| round.waiters);
         for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
-            let _ = waiter.send(Err(error));
+            let _ = waiter.reply.send(Err(error));
         }
     }
 }
@@ -108,11 +112,11 @@ mod tests {
 
     use super::*;
 
-    type Answer = Receiver<Result<u64, ReadError>>;
+    type Answer = Receiver<Result<u64, Unavailable>>;
 
     fn arrive(reads: &mut PendingReads) -> Answer {
-        let (waiter, answer) = oneshot::channel();
-        reads.take(&mut vec![waiter]);
+        let (reply, answer) = oneshot::channel();
+        reads.take(&mut vec![ReadWaiter { reply, is_closed: Default::default() }]);
         answer
     }
 
@@ -122,6 +126,8 @@ mod tests {
         let (mut first, mut second) = (arrive(&mut reads), arrive(&mut reads));
         let round = reads.begin(1, now).unwrap();
         let mut late = arrive(&mut reads);
+        let waiters = reads.round.iter().flat_map(|round| &round.waiters).chain(&reads.waiting);
+        assert!(waiters.map(|waiter| waiter.is_closed.load(Ordering::SeqCst)).eq([true, true, false]));
         reads.answer(ReadReady { request: round, index: 7 });
         assert_eq!((first.try_recv(), second.try_recv()), (Ok(Ok(7)), Ok(Ok(7))));
         assert_eq!(late.try_recv(), Err(TryRecvError::Empty));
@@ -189,6 +195,6 @@ mod tests {
         assert!(!reads.is_idle());
         reads.begin(1, now);
         reads.leader_changed(2);
-        assert_eq!(read.try_recv(), Ok(Err(ReadError::LeaderChanged)));
+        assert_eq!(read.try_recv(), Ok(Err(Unavailable::LeaderChanged)));
     }
 }

@@ -1,0 +1,80 @@
+//! Lets the linearizable reads of one thread wait together.
+//!
+//! Only the first read of a group takes the locks of the mailbox and of the timers. Later reads may
+//! join until the node loop begins a round for it (section 6.4 of Ongaro's dissertation on Raft).
+
+use std::{
+    cell::RefCell,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, Shared, WeakShared},
+};
+use thread_local::ThreadLocal;
+
+use crate::server::unavailable::Unavailable;
+
+/// A group has one deadline, so it takes further reads only for this long.
+const JOIN_WITHIN: Duration = Duration::from_millis(100);
+
+/// When the read index became known, if it did, and whether this member has applied it.
+pub(crate) type Confirmation = (Option<Instant>, Result<(), Unavailable>);
+
+/// The newest group of each thread.
+#[derive(Default)]
+pub struct SharedReads(ThreadLocal<RefCell<Option<Group>>>);
+
+struct Group {
+    began: Instant,
+    is_closed: Arc<AtomicBool>,
+    confirmation: WeakShared<BoxFuture<'static, Confirmation>>,
+}
+
+impl SharedReads {
+    /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the read
+    /// index is determined. It is cancelled when all reads of the group are.
+    pub(crate) fn join<F: Future<Output = Confirmation> + Send + 'static>(
+        &self,
+        now: Instant,
+        confirm: impl FnOnce(Arc<AtomicBool>) -> F,
+    ) -> Shared<BoxFuture<'static, Confirmation>> {
+        let mut newest = self.0.get_or_default().borrow_mut();
+        let open = newest.as_ref().filter(|group| now < group.began + JOIN_WITHIN && !group.is_closed.load(Ordering::SeqCst));
+        open.and_then(|group| group.confirmation.upgrade()).unwrap_or_else(|| {
+            let is_closed = Arc::default();
+            let shared = confirm(Arc::clone(&is_closed)).boxed().shared();
+            *newest = shared.downgrade().map(|confirmation| Group { began: now, is_closed, confirmation });
+            shared
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn read_joins_only_a_group_that_is_open_young_and_alive() {
+        let (reads, start, flags) = (SharedReads::default(), Instant::now(), RefCell::new(Vec::new()));
+        let join = |now| {
+            reads.join(now, |is_closed| {
+                flags.borrow_mut().push(is_closed);
+                std::future::pending()
+            })
+        };
+        let first = join(start);
+        assert!(join(start).ptr_eq(&first));
+        flags.borrow()[0].store(true, Ordering::SeqCst);
+        let second = join(start);
+        assert!(!second.ptr_eq(&first) && !join(start + JOIN_WITHIN).ptr_eq(&second));
+        // The third group has lost its only read.
+        drop(join(start + JOIN_WITHIN));
+        assert_eq!(flags.borrow().len(), 4);
+    }
+}
