@@ -1,4 +1,4 @@
-//! Counts the instructions of a request with Valgrind, so that the server stays fast.
+//! Counts the instructions and allocations of a request with Valgrind, so that the server stays fast.
 //!
 //! Unlike times, these hardly vary. They are those of the debug build, in the
 //! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out, because
@@ -11,15 +11,17 @@ use crate::{
     programs::valgrind,
 };
 
-/// The loads, each with its instructions per request. If a change needs more for a good
+/// The loads, each with its instructions and allocations per request. If a change needs more for a good
 /// reason, or needs fewer, commit the new values.
-const COSTS: [(&str, f64); 4] = [
-    ("range --key-space-size 1000", 518_700.0),
-    ("put --val-size 256", 520_900.0),
-    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", 761_900.0),
-    ("lease --ttl 3600", 571_800.0),
+const COSTS: [(&str, [f64; 2]); 4] = [
+    ("range --key-space-size 1000", [518_200.0, 18.3]),
+    ("put --val-size 256", [519_800.0, 27.2]),
+    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", [759_300.0, 38.3]),
+    ("lease --ttl 3600", [568_900.0, 34.1]),
 ];
 const TOLERANCE: f64 = 0.05;
+/// The functions that allocate, each with its own instructions. Valgrind would also count their calls outside of the measured functions.
+const ALLOCATING: [(&str, f64); 3] = [("::__rust_alloc", 8.0), ("::__rust_alloc_zeroed", 8.0), ("::__rust_realloc", 20.0)];
 const REQUESTS: u32 = 400;
 const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::batch"];
 
@@ -51,7 +53,18 @@ async fn requests_cost_what_is_committed() {
         .await;
         let dump = fs::read_to_string(counts.with_extension((2 * number).to_string())).unwrap();
         let total: f64 = dump.lines().find_map(|line| line.strip_prefix("totals: ")?.split(' ').next()?.parse().ok()).unwrap();
-        found.push((load, (total / f64::from(REQUESTS)).round()));
+        found.push((load, [total, allocations(&dump)].map(|count| count / f64::from(REQUESTS))));
     }
-    assert!(found.iter().zip(COSTS).all(|((_, now), (_, before))| (now / before - 1.0).abs() <= TOLERANCE), "now: {found:?}");
+    let mut pairs = found.iter().zip(COSTS).flat_map(|((_, now), (_, before))| now.iter().zip(before));
+    assert!(pairs.all(|(now, before)| (now / before - 1.0).abs() <= TOLERANCE), "now: {found:.1?}");
+}
+
+/// Counts the allocations in a file of callgrind. The line after `calls=` has the instructions of another function.
+fn allocations(dump: &str) -> f64 {
+    let of_function = |block: &str| {
+        let (_, each) = ALLOCATING.iter().find(|(name, _)| block.lines().next().unwrap().ends_with(name))?;
+        let own = block.lines().zip(block.lines().skip(1)).filter(|(before, _)| !before.starts_with("calls="));
+        Some(own.filter_map(|(_, line)| line.strip_prefix("0 ")?.parse::<f64>().ok()).sum::<f64>() / each)
+    };
+    dump.split("\nfn=").filter_map(of_function).sum()
 }
