@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Turns results of `quorate bench suite -o json` into the tables and plots of BENCHMARKS.md.
+
+    benches/report.py RESULTS.json [PLOT.svg]
+
+It prints a Markdown table. A ratio is bold where Quorate loses.
+"""
+
+import json
+import sys
+
+# Each ratio with its title, and whether a higher one is better.
+RATIOS = [
+    ("requests_per_second", "Requests per second", True),
+    ("server_cpu", "CPU per request", False),
+    ("p99", "p99 latency", False),
+    ("server_memory", "Resident memory", False),
+]
+
+
+def number(value):
+    return f"{value:,.0f}" if value >= 100 else f"{value:.2g}" if value < 1 else f"{value:.3g}"
+
+
+def table(loads):
+    yield "| Load | Per second | Ratio | CPU (µs) | Ratio | p99 (ms) | Ratio | Memory (MB) | Ratio |"
+    yield "|---" + "|--:" * 8 + "|"
+    for load in loads:
+        own = load["a"]["median"]
+        if own["errors"] or load["b"]["median"]["errors"]:
+            sys.exit(f"{load['name']} had errors")
+        values = [own["requests_per_second"], own["server_cpu_us_per_request"], own["p99_us"] / 1000, own["server_memory_mb"]]
+        cells = [f"`{load['name']}`"]
+        for value, (name, _, higher_is_better) in zip(values, RATIOS):
+            ratio = load["ratio"][name]
+            loses = round(ratio, 2) < 1 if higher_is_better else round(ratio, 2) > 1
+            text = f"{ratio:.2f}" if 0.1 <= ratio < 10 else number(ratio)
+            cells += [number(value), f"**{text}**" if loses else text]
+        yield "| " + " | ".join(cells) + " |"
+
+
+def plot(loads):
+    """One panel of bars for each ratio, with a line for etcd."""
+    left, top, row, panel, bars = 130, 44, 20, 180, 130
+    width, bottom = left + panel * len(RATIOS), top + row * len(loads)
+    yield f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {bottom + 24}" font-family="sans-serif" font-size="12">'
+    yield '<rect width="100%" height="100%" fill="white"/>'
+    for at, load in enumerate(loads):
+        yield f'<text x="{left - 8}" y="{top + row * at + 14}" text-anchor="end">{load["name"]}</text>'
+    for column, (name, title, higher_is_better) in enumerate(RATIOS):
+        x, ratios = left + panel * column, [load["ratio"][name] for load in loads]
+        scale = bars / max(ratios + [1])
+        yield f'<text x="{x}" y="18" font-weight="bold">{title}</text>'
+        yield f'<text x="{x}" y="34" fill="#555">{"longer" if higher_is_better else "shorter"} is better</text>'
+        yield f'<path d="M{x + scale:.0f} {top}V{bottom + 4}" stroke="#888" stroke-dasharray="3"/>'
+        yield f'<text x="{x + scale:.0f}" y="{bottom + 17}" text-anchor="middle" fill="#555">etcd = 1</text>'
+        for at, ratio in enumerate(ratios):
+            y, colour = top + row * at, "#2a6fb0" if round(ratio, 2) == 1 or (ratio > 1) == higher_is_better else "#d0661a"
+            yield f'<rect x="{x}" y="{y + 3}" width="{ratio * scale:.0f}" height="14" fill="{colour}"/>'
+            yield f'<text x="{x + bars + 6}" y="{y + 14}">{ratio:.2f}</text>'
+    yield "</svg>"
+
+
+if not 2 <= len(sys.argv) <= 3:
+    sys.exit(__doc__)
+with open(sys.argv[1]) as file:
+    results = json.load(file)
+if "incomplete" in results:
+    sys.exit(results["incomplete"])
+print("\n".join(table(results["loads"])))
+if len(sys.argv) == 3:
+    with open(sys.argv[2], "w") as file:
+        file.write("\n".join(plot(results["loads"])) + "\n")
