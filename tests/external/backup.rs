@@ -150,6 +150,7 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
     write_randomly(&mut clients, 1, 300).await;
     let first = revision(&endpoints[0]).await;
     let mut process = backup.follow(&endpoints, &flags).await;
+    backup.reaches(first).await;
     let faults = async {
         for round in 0..6 {
             let (member, other) = (&mut cluster.members[round % 3], &endpoints[(round + 1) % 3]);
@@ -180,11 +181,14 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
     backup.reaches(last).await;
     clients.kv.compact(CompactionRequest { revision: last - 50, physical: true }).await.unwrap();
     let newest = (put(&mut clients, "last", "2").await, clients.hash_kv(0).await.unwrap().hash);
+    let log = process.stop(&backup).await;
+    // After a slow hash, a process makes a long pause. A new one asks at once.
+    let process = backup.follow(&endpoints, &flags).await;
     wait_until("the last hash is recorded", async || {
         backup.run("verify", &[]).await.unwrap().contains(&format!("up to revision {}", newest.0))
     })
     .await;
-    let log = process.stop(&backup).await;
+    let log = log + &process.stop(&backup).await;
 
     assert!(!backup.states().await.contains(&"gap".into()), "{log}{:#?}", backup.list().await);
     for (revision, hash) in hashes {

@@ -75,7 +75,7 @@ type Successors<'a> = HashMap<(u64, u64), Vec<&'a Object>>;
 pub(crate) struct Goal {
     pub moment: Moment,
     pub history: Option<u64>,
-    revision: i64,
+    pub revision: i64,
     time: Millis,
 }
 
@@ -156,7 +156,11 @@ impl Catalog {
     /// The newest segment that is not from the future, and those before it, backwards.
     pub fn newest_segments(&self, now: Millis) -> impl Iterator<Item = &Object> {
         let past = self.segments.iter().filter(|segment| segment.ended <= now + CLOCK_SKEW_MILLIS_MAX);
-        successors(past.max_by_key(|segment| segment.ended), |Object { run, number, .. }| {
+        self.backwards(past.max_by_key(|segment| segment.ended))
+    }
+
+    fn backwards<'a>(&'a self, last: Option<&'a Object>) -> impl Iterator<Item = &'a Object> {
+        successors(last, |Object { run, number, .. }| {
             self.segment(if *number == run.fork { run.parent } else { run.id }, number.checked_sub(1)?)
         })
     }
@@ -182,8 +186,11 @@ impl Catalog {
         })
     }
 
-    /// Fails with [`Error::Ambiguous`] if the goal may name different data. Damage does not make it unique.
-    pub(crate) fn check_unique(&self, goal: &Goal) -> Result<()> {
+    /// Fails with [`Error::Ambiguous`] if the goal is in several histories. Damage does not make it unique.
+    ///
+    /// If runs have recorded its revision at different times, it returns the segments of each since they
+    /// parted. The goal is unique only if these have the same events.
+    pub(crate) fn check_unique(&self, goal: &Goal) -> Result<Vec<Vec<&Object>>> {
         let allowed = || self.objects().filter(|object| goal.history.is_none_or(|id| id == object.run.history));
         // For each history its cluster, and its lowest and highest revision and time.
         let mut histories = BTreeMap::new();
@@ -207,13 +214,14 @@ impl Catalog {
         let is_later = |one: &&Object, other: &&Object| {
             one.run.history == other.run.history && one.began > end_of(other.run) + UNRECORDED_MILLIS_MAX
         };
-        if matches!(goal.moment, Moment::Revision(_))
-            && holders.iter().any(|one| holders.iter().any(|other| is_later(one, other)))
-        {
-            let times: Vec<_> = holders.iter().map(|segment| format_time(segment.ended)).collect();
-            return Err(Error::Ambiguous(format!("it was recorded shortly before {}; use --at", times.join(" and "))));
+        let is_in_doubt = holders.iter().any(|one| holders.iter().any(|other| is_later(one, other)));
+        let holders = holders.into_iter().filter(|_| is_in_doubt && matches!(goal.moment, Moment::Revision(_)));
+        let mut branches: Vec<Vec<_>> = holders.map(|holder| self.backwards(Some(holder)).collect()).collect();
+        while branches.first().is_some_and(|first| branches.iter().all(|other| other.len() > 1 && other.last() == first.last())) {
+            branches.iter_mut().for_each(|branch| _ = branch.pop());
         }
-        Ok(())
+        branches.iter_mut().for_each(|branch| branch.reverse());
+        Ok(branches)
     }
 
     /// Finds the newest snapshot from which the goal can be reached. The snapshot of a run that began beside

@@ -16,8 +16,9 @@ use crate::{
     encryption::SecretKeys,
     error::{Error, Result},
     object::{Millis, Object, format_time, now},
+    recorder::EventDigest,
     replay::{Rebuilt, Replay},
-    segment::{self, Entry},
+    segment::{self, Content, Entry},
     snapshot::Snapshot,
     store::{Spool, Store, scratch_file, spool},
 };
@@ -81,7 +82,7 @@ impl<'a> Backup<'a> {
     /// [`Error::Unreachable`] names the object and the nearest moment. It never returns an earlier moment instead.
     pub async fn rebuild(mut self, moment: Moment, history: Option<u64>) -> Result<Rebuilt> {
         let goal = self.goal(moment, history)?;
-        self.catalog.check_unique(&goal)?;
+        self.check_unique(&goal).await?;
         let mut failure: Option<Error> = None;
         loop {
             let Some(plan) = self.catalog.plan(&goal) else {
@@ -102,6 +103,29 @@ impl<'a> Backup<'a> {
             }
             failure.get_or_insert(error);
         }
+    }
+
+    /// Fails with [`Error::Ambiguous`] if the goal names different data.
+    async fn check_unique(&self, goal: &Goal) -> Result<()> {
+        let (branches, mut digests) = (self.catalog.check_unique(goal)?, HashSet::new());
+        for branch in &branches {
+            let (mut segments, mut digest) = (pin!(self.segments(branch.iter().copied())), EventDigest::default());
+            while let Some((segment, entries)) = segments.next().await {
+                for entry in entries? {
+                    if let Some(Content::Event(event)) = entry?.content
+                        && event.kv.as_ref().is_some_and(|kv| kv.mod_revision <= goal.revision.min(segment.last))
+                    {
+                        digest.add(&event);
+                    }
+                }
+            }
+            digests.insert(digest);
+        }
+        if digests.len() > 1 {
+            let times: Vec<_> = branches.iter().filter_map(|branch| Some(format_time(branch.last()?.ended))).collect();
+            return Err(Error::Ambiguous(format!("it was recorded shortly before {}; use --at", times.join(" and "))));
+        }
+        Ok(())
     }
 
     fn goal(&self, moment: Moment, history: Option<u64>) -> Result<Goal> {

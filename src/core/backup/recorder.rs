@@ -19,7 +19,7 @@ use crate::{
 const RECENT_REVISIONS: i64 = 1000;
 
 /// A digest of events. It shows whether a cluster still has the events of a segment.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EventDigest(u32);
 
 impl EventDigest {

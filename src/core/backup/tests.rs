@@ -8,7 +8,9 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use super::{
     catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, StretchKind},
     encryption::{PublicKeys, SecretKeys},
+    error::Error,
     object::{Millis, Object, Run},
+    reader::Backup,
     recorder::{EventDigest, Recorder},
     segment::{Content, Poll, unpack},
     store::{Store, Upload},
@@ -99,7 +101,7 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
     let first = Run { id: 1, history: 1, ..Run::default() };
     let is_unique = |objects: &[Object], revision| {
         let catalog = catalog(objects.iter().copied());
-        catalog.check_unique(&catalog.goal(Moment::Revision(revision), None).unwrap()).is_ok()
+        catalog.check_unique(&catalog.goal(Moment::Revision(revision), None).unwrap()).is_ok_and(|rivals| rivals.is_empty())
     };
     let (old, other) = (run(first, &[(2, 10), (3, 20), (4, 30)]), Run { id: 2, history: 2, ..first });
     assert!(is_unique(&[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(), 3));
@@ -229,4 +231,35 @@ async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
         store.delete(&upload.object).await.unwrap();
     }
     assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 1);
+}
+
+#[tokio::test]
+async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_difference() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    // Each revision has the number of its change in `version`.
+    let record = async |recorder: &mut Recorder, changes: &[(i64, i64)], time| {
+        for &(revision, version) in changes {
+            let kv = event(revision).kv.map(|kv| KeyValue { version, ..kv });
+            recorder.event(Event { kv, ..Event::default() }, time).unwrap();
+            recorder.complete(revision).unwrap();
+        }
+        let mut upload = recorder.seal().unwrap().unwrap();
+        store.upload(&mut upload).await.unwrap();
+        upload.object
+    };
+    let mut old = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    let common = record(&mut old, &[(2, 1)], 20).await;
+    record(&mut old, &[(3, 1), (4, 1), (5, 1), (6, 1)], 30).await;
+    let mut new = Recorder::resume(PublicKeys::default(), [&common].into_iter(), 9000).unwrap();
+    new.reconnect(9000);
+    for changes in [&[(3, 1)][..], &[(4, 1), (5, 2)], &[(6, 1)]] {
+        record(&mut new, changes, 9000).await;
+    }
+    for revision in 2..=6 {
+        let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {}).await.unwrap();
+        // There is no snapshot, so a unique revision gets another error.
+        let error = backup.rebuild(Moment::Revision(revision), None).await.err().unwrap();
+        assert_eq!(matches!(error, Error::Ambiguous(_)), revision >= 5, "{revision}: {error}");
+    }
 }
