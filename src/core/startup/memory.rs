@@ -50,6 +50,7 @@ pub(crate) fn limit_heap_of_libraries() {
 }
 
 /// Makes the threads of this runtime return their free memory, as long as the member runs.
+#[expect(clippy::disallowed_methods, reason = "a task must block its thread; the simulator does not run this")]
 pub(crate) async fn return_memory_of_workers() {
     let workers = Handle::current().metrics().num_workers() as u32;
     loop {

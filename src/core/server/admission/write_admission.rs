@@ -82,7 +82,7 @@ pub struct WriteQueue {
     /// Counts the writes that were admitted after waiting.
     admitted: AtomicUsize,
     /// The queue length beyond which a write would time out. It is 0, which means no limit, unless
-    /// a write was refused since both `waiting` and `refused` were last 0.
+    /// a write was refused since both `waiting` and `refused` were last 0. Each short wait raises it.
     useful_length: AtomicUsize,
     /// The writes in [`Self::delay_refusal`].
     refused: AtomicUsize,
@@ -151,7 +151,7 @@ impl WriteAdmission {
         }
         scopeguard::defer! { queue.waiting.fetch_sub(1, Relaxed); }
         let admitted_before = queue.admitted.load(Relaxed);
-        let deadline = clock.now() + timeout;
+        let began = clock.now();
         let mut acquire = pin!(async {
             let _first = queue.first.lock().await;
             Arc::clone(&self.capacity).acquire_many_owned(cost).await.expect("the semaphore is never closed")
@@ -159,9 +159,12 @@ impl WriteAdmission {
         loop {
             if let Ok(permit) = clock.timeout(WAIT_MAX, &mut acquire).await {
                 queue.admitted.fetch_add(1, Relaxed);
+                if queue.useful_length.load(Relaxed) > 0 && clock.now() < began + WAIT_MAX / 4 {
+                    queue.useful_length.fetch_add(1, Relaxed);
+                }
                 return Ok(permit);
             }
-            if self.waiting() > SHORT_QUEUE || clock.now() >= deadline {
+            if self.waiting() > SHORT_QUEUE || clock.now() >= began + timeout {
                 let served = queue.admitted.load(Relaxed).wrapping_sub(admitted_before);
                 queue.useful_length.store((served / 2).max(USEFUL_LENGTH_MIN), Relaxed);
                 return Err(Unavailable::TooManyRequests);
@@ -306,6 +309,24 @@ mod tests {
             (refusals.iter_mut().filter_map(FutureExt::now_or_never).count(), is_limited())
         });
         assert_eq!(steps, [(0, true), (1, true), (200, true), (799, false)]);
+    }
+
+    #[test]
+    fn short_waits_raise_the_limit_of_a_queue() {
+        let start = now();
+        let time = Arc::new(SimulatedClock::new(start, 0));
+        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
+        let admit = || Box::pin(admission.admit(ALL, None, &clock, TIMEOUT));
+        let limits = [Duration::ZERO, WAIT_MAX / 2].map(|wait| {
+            let (full, mut write) = (admit().now_or_never().unwrap(), admit());
+            assert!(write.as_mut().now_or_never().is_none());
+            admission.local.useful_length.store(USEFUL_LENGTH_MIN, Relaxed);
+            time.set(start + wait, 0);
+            drop(full);
+            assert!(write.now_or_never().unwrap().is_ok());
+            admission.local.useful_length.load(Relaxed)
+        });
+        assert_eq!(limits, [USEFUL_LENGTH_MIN + 1, USEFUL_LENGTH_MIN]);
     }
 
     #[test]
