@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
 
-use quorate_storage::backend::{Batch, Dictionaries, Durable, DurableRead, Result, Row, Rows, Sizes, Table};
+use quorate_storage::backend::{Batch, Dictionaries, Durable, DurableRead, NodeCache, Result, Row, Rows, Sizes, Table};
 
 type Tables = [BTreeMap<Vec<u8>, Vec<u8>>; Table::ALL.len()];
 
 /// Tables in memory. A clone is an independent copy of the current content.
 #[derive(Default)]
 pub struct MemoryStore {
-    tables: RwLock<Arc<Tables>>,
+    tables: RwLock<Arc<(Tables, NodeCache)>>,
 }
 
 impl Clone for MemoryStore {
@@ -27,36 +27,40 @@ impl Durable for MemoryStore {
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let mut batch = MemoryBatch((**self.tables.read()).clone());
+        let mut batch = MemoryBatch(self.tables.read().0.clone());
         fill(&mut batch)?;
-        *self.tables.write() = Arc::new(batch.0);
+        *self.tables.write() = Arc::new((batch.0, NodeCache::default()));
         Ok(())
     }
 
     fn sizes(&self) -> Result<Sizes> {
         let tables = self.tables.read();
-        let bytes = tables.iter().flatten().map(|(key, value)| (key.len() + value.len()) as u64).sum();
+        let bytes = tables.0.iter().flatten().map(|(key, value)| (key.len() + value.len()) as u64).sum();
         Ok(Sizes { allocated: bytes, in_use: bytes, charged: bytes })
     }
 }
 
-struct MemoryRead(Arc<Tables>, Dictionaries);
+struct MemoryRead(Arc<(Tables, NodeCache)>, Dictionaries);
 
 impl DurableRead for MemoryRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        Ok(self.0[table as usize].get(key).map(Vec::as_slice))
+        Ok(self.0.0[table as usize].get(key).map(Vec::as_slice))
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
-        Ok(Box::new(self.0[table as usize].range(from.to_vec()..).map(|(k, v)| Ok((k.as_slice(), v.as_slice())))))
+        Ok(Box::new(self.0.0[table as usize].range(from.to_vec()..).map(|(k, v)| Ok((k.as_slice(), v.as_slice())))))
     }
 
     fn dictionaries(&self) -> &Dictionaries {
         &self.1
     }
 
+    fn node_cache(&self) -> Option<&NodeCache> {
+        Some(&self.0.1)
+    }
+
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        Ok(self.0[table as usize].last_key_value().map(|(k, v)| (k.as_slice(), v.as_slice())))
+        Ok(self.0.0[table as usize].last_key_value().map(|(k, v)| (k.as_slice(), v.as_slice())))
     }
 }
 

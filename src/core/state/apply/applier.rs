@@ -411,7 +411,6 @@ impl Applier {
         for key in keys.iter().take(CHECKED_KEYS_MAX) {
             assert!(txn.get(key)?.is_some_and(|found| found.version.lease == id), "an attached key exists and names its lease");
         }
-        txn.expect_changes(keys.len());
         for key in &keys {
             txn.delete(key);
         }

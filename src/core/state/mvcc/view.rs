@@ -256,7 +256,7 @@ impl View {
 pub(super) fn get_on_disk(disk: &dyn DurableRead, key: &[u8], main: i64) -> Result<Option<Found>> {
     let entry = match index::current_entry(disk, key)? {
         Some(entry) if entry.revision.main <= main => Some(entry),
-        None if index::newest_revision(disk)?.main <= main => None,
+        None if main == i64::MAX || index::newest_revision(disk)?.main <= main => None,
         _ => Cursor::newest_in_history(disk, key, main)?.filter(|entry| entry.is_visible_at(main)),
     };
     Ok(entry.map(|entry| Found { revision: entry.revision, version: entry.version, record: None }))

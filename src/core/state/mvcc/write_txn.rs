@@ -126,7 +126,7 @@ impl<'a> WriteTxn<'a> {
             return self.view().get(key);
         }
         let mut generations = std::iter::once(&self.state.active).chain(self.state.closed.as_ref());
-        match generations.find_map(|generation| generation.latest(key)) {
+        match generations.find_map(|generation| generation.get(key, i64::MAX)) {
             Some(latest) => Ok(latest),
             None => get_on_disk(self.disk.borrow_mut().for_state(&self.state)?, key, i64::MAX),
         }
@@ -191,12 +191,6 @@ impl<'a> WriteTxn<'a> {
     /// The changes so far.
     pub(crate) fn changes(&self) -> &[Change] {
         &self.changes
-    }
-
-    /// Prepares for this many changes, so that a large delete is fast.
-    pub(crate) fn expect_changes(&mut self, count: usize) {
-        self.changes.reserve(count);
-        self.state.active.expect_changes(count);
     }
 
     /// Deletes the keys of `range` in order, and returns their number. `each` is called with each key and

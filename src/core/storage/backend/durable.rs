@@ -1,6 +1,6 @@
 //! The interface of the tables on disk. LMDB implements it, and so does the memory store of tests.
 
-use super::{BackendError, Dictionaries, Result, Table};
+use super::{BackendError, Dictionaries, NodeCache, Result, Table};
 
 /// Disk usage in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +61,10 @@ pub trait DurableRead: Send {
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>>;
     /// The dictionaries of this store that were prepared for reading.
     fn dictionaries(&self) -> &Dictionaries;
+    /// The cached index nodes of this commit, if there is a cache.
+    fn node_cache(&self) -> Option<&NodeCache> {
+        None
+    }
     /// Returns the number of rows as it was counted during writes, if it was.
     fn row_count(&self, _table: Table) -> Result<Option<u64>> {
         Ok(None)

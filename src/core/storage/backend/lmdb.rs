@@ -12,6 +12,7 @@
 mod environment;
 mod estimate;
 mod etcd_size;
+mod mapped_pages;
 mod packing;
 mod read;
 mod read_ahead;
@@ -30,6 +31,7 @@ use rustix::process::{Resource, getrlimit};
 
 use self::{
     environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
+    mapped_pages::MappedPages,
     packing::Packing,
     read::LmdbRead,
     removal::GradualRemoval,
@@ -62,6 +64,7 @@ const ADDED_LATER: [Table; 7] =
 pub struct Lmdb {
     environment: Environment,
     packing: Mutex<Packing>,
+    mapped: Mutex<MappedPages>,
 }
 
 impl Lmdb {
@@ -115,7 +118,7 @@ impl Lmdb {
         let file =
             OpenFile { trees, second_records, etcd_size, page_bytes, dictionaries: Dictionaries::default(), place, handle };
         let environment = Environment { readers: Arc::new(Readers::new(&env)), file: Arc::new(file), writeback: None, env };
-        Ok(Self { environment, packing: Mutex::default() })
+        Ok(Self { environment, packing: Mutex::default(), mapped: Mutex::default() })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -253,6 +256,7 @@ impl Durable for Lmdb {
             Ok(deleted)
         })?;
         self.packing.lock().deleted += deleted;
+        self.mapped.lock().release_after_growth(&self.environment.env, allocated(&self.environment.env));
         Ok(())
     }
 

@@ -25,6 +25,7 @@ mod durable;
 mod error;
 pub mod index;
 mod lmdb;
+mod node_cache;
 mod overlay;
 mod pages;
 mod state;
@@ -37,6 +38,7 @@ pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, Result};
 pub use index::Version;
 pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
+pub use node_cache::NodeCache;
 pub use overlay::{Found, Generation, IndexKey, OverlayVersion, RangeDelete};
 pub use pages::{
     is_state_file,

@@ -6,11 +6,11 @@
 
 use std::{
     cmp::Ordering,
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     ops::Bound,
     sync::{
         OnceLock,
-        atomic::{AtomicUsize, Ordering as Atomic},
+        atomic::{AtomicU64, AtomicUsize, Ordering as Atomic},
     },
 };
 
@@ -23,25 +23,31 @@ use crate::revision::Revision;
 
 /// Memory of a version besides its record, in bytes.
 const VERSION_BYTES: usize = 260;
-/// A transaction with this many changes turns off a generation's hash table of newest versions.
-const MANY_CHANGES: usize = 10_000;
+/// Words of a [`KeyFilter`]. With 50,000 keys, it takes about 3 % of the others for changed.
+const FILTER_WORDS: usize = 8192;
 
 /// The position of a version in a layer: ordered by key, then from newest to oldest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexKey {
+    /// The first 16 bytes of the key. Where they differ, a comparison need not load the keys.
+    head: (u64, u64),
     pub key: Bytes,
     pub revision: Revision,
 }
 
 impl IndexKey {
     pub fn new(key: Bytes, revision: Revision) -> Self {
-        Self { key, revision }
+        let (mut head, length) = ([0; 16], key.len().min(16));
+        head[..length].copy_from_slice(&key[..length]);
+        let head = u128::from_be_bytes(head);
+        Self { head: ((head >> 64) as u64, head as u64), key, revision }
     }
 }
 
 impl Ord for IndexKey {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        self.key.cmp(&other.key).then_with(|| other.revision.cmp(&self.revision))
+        self.head.cmp(&other.head).then_with(|| self.key.cmp(&other.key)).then_with(|| other.revision.cmp(&self.revision))
     }
 }
 
@@ -118,27 +124,39 @@ pub struct Layer {
 /// `None` is a removed row.
 pub(crate) type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
 
+/// A Bloom filter of the keys that have a version in a generation. Most other keys need no search there.
+#[derive(Default)]
+struct KeyFilter(OnceLock<Box<[AtomicU64]>>);
+
+impl KeyFilter {
+    /// Returns the word of a key, and its bits in that word.
+    fn place(key: &[u8]) -> (usize, u64) {
+        let hash = crc32c::crc32c(key);
+        (hash as usize % FILTER_WORDS, 1 << (hash >> 26) | 1 << (hash >> 20 & 63) | 1 << (hash >> 14 & 63))
+    }
+
+    /// Adds a key. Readers see it as soon as they see the revision of its change.
+    fn add(&self, key: &[u8]) {
+        let (word, bits) = Self::place(key);
+        self.0.get_or_init(|| (0..FILTER_WORDS).map(|_| AtomicU64::new(0)).collect())[word].fetch_or(bits, Atomic::Relaxed);
+    }
+
+    fn may_contain(&self, key: &[u8]) -> bool {
+        self.0.get().is_some_and(|words| {
+            let (word, bits) = Self::place(key);
+            words[word].load(Atomic::Relaxed) & bits == bits
+        })
+    }
+}
+
 /// A generation of changes. Only one thread writes at a time.
+#[derive(Default)]
 pub struct Generation {
     first: Layer,
     records: RwLock<Vec<RecordRow>>,
-    /// The newest version of each key, as a fast lookup for the writer. `None` after a large
-    /// delete, for which filling it would cost more than it saves.
-    latest: Mutex<Option<HashMap<Bytes, Option<Found>>>>,
+    keys: KeyFilter,
     small: Mutex<SmallRows>,
     bytes: AtomicUsize,
-}
-
-impl Default for Generation {
-    fn default() -> Self {
-        Self {
-            first: Layer::default(),
-            records: RwLock::default(),
-            latest: Mutex::new(Some(HashMap::new())),
-            small: Mutex::default(),
-            bytes: AtomicUsize::new(0),
-        }
-    }
 }
 
 impl Drop for Generation {
@@ -152,22 +170,12 @@ impl Drop for Generation {
 }
 
 impl Generation {
-    /// Prepares for this many changes, so that a large transaction is fast.
-    pub fn expect_changes(&self, count: usize) {
-        if count >= MANY_CHANGES {
-            self.records.write().reserve(count);
-            *self.latest.lock() = None;
-        }
-    }
-
     /// Adds a version. Each revision must be greater than the one before.
     pub fn insert(&self, key: Bytes, revision: Revision, new: OverlayVersion) {
         let row = RecordRow { revision, tombstone: new.version.tombstone, record: new.record.clone() };
         self.bytes.fetch_add(row.record.len() + VERSION_BYTES, Atomic::Relaxed);
-        if let Some(latest) = &mut *self.latest.lock() {
-            latest.insert(key.clone(), new.found_at(revision));
-        }
-        self.last_layer().versions.insert(IndexKey { key, revision }, new);
+        self.keys.add(&key);
+        self.last_layer().versions.insert(IndexKey::new(key, revision), new);
         let mut records = self.records.write();
         debug_assert!(records.last().is_none_or(|last| last.revision < revision), "revisions ascend");
         records.push(row);
@@ -176,7 +184,6 @@ impl Generation {
     /// Adds the delete of a range, with the record of each key's tombstone.
     pub fn delete_range(&self, delete: RangeDelete, tombstones: impl ExactSizeIterator<Item = Bytes>) {
         assert_eq!(delete.keys.len(), tombstones.len(), "each deleted key has a tombstone");
-        *self.latest.lock() = None;
         let mut bytes = 0;
         self.records.write().extend(delete.keys_in(&[], None).zip(tombstones).map(|((_, revision), record)| {
             bytes += record.len() + VERSION_BYTES;
@@ -228,17 +235,12 @@ impl Generation {
         all
     }
 
-    /// Like [`Self::get`] at the newest revision, for the writer.
-    pub fn latest(&self, key: &Bytes) -> Option<Option<Found>> {
-        self.latest.lock().as_ref().map_or_else(|| self.get(key, i64::MAX), |latest| latest.get(key).cloned())
-    }
-
     /// Returns the version that `key` has at a main revision. `Some(None)` if it is deleted, and `None`
     /// if this generation has not changed it up to there.
     pub fn get(&self, key: &Bytes, main: i64) -> Option<Option<Found>> {
+        let wanted = self.keys.may_contain(key).then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
         let in_layer = |layer: &Layer| {
-            let wanted = (!layer.versions.is_empty()).then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
-            let entry = wanted.and_then(|wanted| layer.versions.lower_bound(Bound::Included(&wanted)));
+            let entry = wanted.as_ref().and_then(|wanted| layer.versions.lower_bound(Bound::Included(wanted)));
             let changed = entry.filter(|entry| entry.key().key == *key).map(|entry| entry.value().found_at(entry.key().revision));
             changed.or_else(|| layer.delete.as_ref().is_some_and(|delete| delete.hides(key, main)).then_some(None))
         };
@@ -303,16 +305,22 @@ mod tests {
     }
 
     #[test]
-    fn latest_version_is_found_after_many_changes() {
-        let generation = Generation::default();
-        let latest = || generation.latest(&"k".into()).flatten().map(|latest| latest.revision.main);
-        put(&generation, 2);
-        assert_eq!(latest(), Some(2));
-        generation.expect_changes(MANY_CHANGES);
-        assert_eq!(latest(), Some(2));
-        put(&generation, 3);
-        assert_eq!(latest(), Some(3));
-        assert!(generation.latest(&"j".into()).is_none() && generation.latest(&"l".into()).is_none());
+    fn filter_knows_all_its_keys_and_few_others() {
+        let (filter, key) = (KeyFilter::default(), |n: u32| format!("/registry/pods/{n}"));
+        (0..50_000).for_each(|n| filter.add(key(n).as_bytes()));
+        let found = |numbers: std::ops::Range<u32>| numbers.filter(|n| filter.may_contain(key(*n).as_bytes())).count();
+        assert_eq!(found(0..50_000), 50_000);
+        assert!(found(50_000..100_000) < 2000);
+    }
+
+    #[test]
+    fn index_keys_have_the_order_of_their_bytes() {
+        let keys: Vec<_> =
+            (0..19).flat_map(|zeros| [&[][..], &[1], &[255, 0]].map(|end| [&vec![0; zeros], end].concat())).collect();
+        let index_key = |key: &Vec<u8>| IndexKey::new(key.clone().into(), Revision::default());
+        for (a, b) in keys.iter().flat_map(|a| keys.iter().map(move |b| (a, b))) {
+            assert_eq!(index_key(a).cmp(&index_key(b)), a.cmp(b), "{a:?} {b:?}");
+        }
     }
 
     #[test]

@@ -102,6 +102,12 @@ impl Message for RawEntry {
         stream.write_raw_bytes(&self.data)
     }
 
+    /// The engine calls this. The default would go through the library's stream, which is built without optimisation.
+    fn write_to_vec(&self, out: &mut Vec<u8>) -> ProtobufResult<()> {
+        [&self.head[..], &self.context, &self.data].into_iter().for_each(|part| out.extend_from_slice(part));
+        Ok(())
+    }
+
     fn compute_size(&self) -> u32 {
         (HEAD_BYTES + self.context.len() + self.data.len()) as u32
     }

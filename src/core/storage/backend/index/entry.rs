@@ -8,9 +8,8 @@
 //! Numbers are varints. The flags say which parts follow. A tombstone ends after `until`.
 
 use bytes::Buf;
-use prost::encoding::encode_varint;
 
-use super::node::take_varint;
+use super::node::{push_varint, take_varint};
 use crate::revision::Revision;
 
 const TOMBSTONE: u8 = 1;
@@ -110,7 +109,7 @@ impl Entry {
                 | flag(IS_DELETED, self.is_deleted)
                 | flag(IS_FIRST, is_first),
         );
-        let mut push = |number: i64| encode_varint(number.cast_unsigned(), out);
+        let mut push = |number: i64| push_varint(number.cast_unsigned(), out);
         push(main);
         if sub != 0 {
             push(sub.into());
@@ -228,7 +227,7 @@ impl Summary {
         let revisions = [self.oldest, self.newest, self.settled, i64::MAX - self.until].map(i64::cast_unsigned);
         let mut out = Vec::with_capacity(48);
         for number in [id, self.entries, self.key_bytes, self.value_bytes, self.slashes].into_iter().chain(revisions) {
-            encode_varint(number, &mut out);
+            push_varint(number, &mut out);
         }
         out
     }
@@ -263,7 +262,7 @@ pub(super) fn with_revision(mut key: Vec<u8>, revision: Revision) -> Vec<u8> {
 
 /// Returns the start of a history key. It sorts before those of `key` and after those of smaller keys.
 pub(super) fn escape(key: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(key.len() + HISTORY_SUFFIX_BYTES);
+    let mut out = Vec::with_capacity(2 * key.len() + HISTORY_SUFFIX_BYTES);
     for part in key.split_inclusive(|byte| *byte == 0) {
         out.extend_from_slice(part);
         if part.last() == Some(&0) {

@@ -13,10 +13,9 @@
 //! own key up to that of the next child.
 
 use bytes::Buf;
-use prost::encoding::encode_varint;
 
 use super::{
-    super::{BackendError, Result, Table},
+    super::{BackendError, Result, Table, node_cache::SplitNode},
     entry::{Entry, REVISION_BYTES, Summary, Tree, unescape},
 };
 use crate::revision::Revision;
@@ -26,6 +25,8 @@ pub(super) const NODE_BYTES: usize = 4096 - 16 - 4;
 pub(super) const HEADER_ID: u64 = 0;
 /// Bytes of a node before its first pair.
 const HEAD_BYTES: usize = 2;
+/// A part of a [`SplitNode`] ends after this many bytes, besides its first key.
+const PART_BYTES: usize = 128;
 
 /// A new value for a key, or `None` to remove it.
 pub(super) type Change<'a> = (&'a [u8], Option<&'a [u8]>);
@@ -197,6 +198,37 @@ impl<'a> Reader<'a> {
     }
 }
 
+impl SplitNode {
+    /// Cuts a node into parts. Returns `None` if it is larger than a page, or invalid.
+    pub(super) fn new(node: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(node).filter(|_| node.len() <= NODE_BYTES)?;
+        let mut new = Builder { bytes: Vec::with_capacity(node.len() / 4 * 5), last_key: Vec::new() };
+        let (mut starts, mut uncopied) = (Vec::with_capacity(node.len() / PART_BYTES), node);
+        while !reader.rest.is_empty() {
+            let passed = &uncopied[..uncopied.len() - reader.rest.len()];
+            reader.advance()?;
+            // The first key of a part is stored in full, so long keys need longer parts.
+            if passed.len() >= PART_BYTES.max(4 * reader.key.len()) {
+                new.bytes.extend_from_slice(passed);
+                starts.push(new.bytes.len().try_into().ok()?);
+                new.bytes.extend_from_slice(&node[..HEAD_BYTES]);
+                new.last_key.clear();
+                new.push(&reader.key, reader.value?);
+                uncopied = reader.rest;
+            }
+        }
+        new.bytes.extend_from_slice(uncopied);
+        Some(Self { bytes: new.bytes, starts })
+    }
+
+    /// Returns the part with the last pair at or before `key`, or else the first part.
+    pub(super) fn part_for(&self, key: &[u8]) -> &[u8] {
+        let (before, after) =
+            self.starts.split_at(self.starts.partition_point(|start| first_key(&self.bytes[(*start).into()..]) <= key));
+        &self.bytes[before.last().map_or(0, |start| (*start).into())..after.first().map_or(self.bytes.len(), |end| (*end).into())]
+    }
+}
+
 /// Returns the summary of one pair of a leaf.
 pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8], buffer: &mut Vec<u8>) -> Option<Summary> {
     if tree == Tree::History {
@@ -222,7 +254,7 @@ impl Builder {
     pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
         let shared = common_prefix(&self.last_key, key);
         for length in [shared, key.len() - shared, value.len()] {
-            encode_varint(length as u64, &mut self.bytes);
+            push_varint(length as u64, &mut self.bytes);
         }
         self.bytes.extend_from_slice(&key[shared..]);
         self.bytes.extend_from_slice(value);
@@ -236,9 +268,9 @@ pub(super) fn is_empty(node: &[u8]) -> bool {
     node.len() <= HEAD_BYTES
 }
 
-/// Returns the length of a node's first key, which shares nothing.
-pub(super) fn first_key_bytes(node: &[u8]) -> usize {
-    take_pair(&mut &node[HEAD_BYTES..]).map_or(0, |(_, key, _)| key.len())
+/// Returns a node's first key, which shares nothing.
+pub(super) fn first_key(node: &[u8]) -> &[u8] {
+    take_pair(&mut &node[HEAD_BYTES..]).map_or(&[], |(_, key, _)| key)
 }
 
 /// Returns the number of bytes at the start of `a` and `b` that are equal.
@@ -258,6 +290,16 @@ fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<(usize, &'a [u8], &'a [u8])> {
         _ => (take_varint(bytes)?, take_varint(bytes)?, take_varint(bytes)?),
     };
     Some((shared as usize, bytes.split_off(..suffix as usize)?, bytes.split_off(..value as usize)?))
+}
+
+/// Appends a varint. Unlike prost's function, this one is inlined.
+#[inline]
+pub(super) fn push_varint(mut number: u64, out: &mut Vec<u8>) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
 }
 
 #[inline]

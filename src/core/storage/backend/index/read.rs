@@ -1,9 +1,9 @@
 //! Reads the trees.
 
 use super::{
-    super::{DurableRead, Result, Table},
+    super::{DurableRead, Result, Table, node_cache::SplitNode},
     entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
-    node::{HEADER_ID, Header, Reader, common_prefix, damaged},
+    node::{HEADER_ID, Header, Reader, common_prefix, damaged, take_varint},
 };
 use crate::revision::Revision;
 
@@ -14,18 +14,22 @@ pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
 
 /// Returns the entry of `key` in [`Tree::Current`].
 pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>> {
-    let Some(mut node) = root(disk, Tree::Current)? else { return Ok(None) };
+    let (mut id, mut level) = (Tree::Current as u64, None);
     loop {
-        let (id, mut before) = (node.id, None);
-        if node.reader.is_before(key) {
-            before = Some(node.reader.seek(key).ok_or_else(|| damaged(id))?.value);
-        }
-        let value = node.reader.value_of(key);
-        if node.reader.level == 0 {
+        let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));
+        let cached = disk.node_cache().map_or(Ok(None), |cache| cache.get(id, copy))?;
+        let Some(node) = cached.map_or_else(|| required_row(disk, id), |node| Ok(Some(node.part_for(key))))? else {
+            return Ok(None);
+        };
+        let is_expected = |node: &Reader<'_>| node.tree == Tree::Current && level.is_none_or(|level| node.level == level);
+        let mut node = Reader::new(node).filter(is_expected).ok_or_else(|| damaged(id))?;
+        let before = if node.is_before(key) { Some(node.seek(key).ok_or_else(|| damaged(id))?.value) } else { None };
+        let value = node.value_of(key);
+        if node.level == 0 {
             return value.map(|value| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
         }
-        let Some(child) = value.or(before) else { return Ok(None) };
-        node = node.child(disk, Summary::decode_child(child).ok_or_else(|| damaged(id))?.0)?;
+        let Some(mut child) = value.or(before) else { return Ok(None) };
+        (id, level) = (take_varint(&mut child).ok_or_else(|| damaged(id))?, Some(node.level - 1));
     }
 }
 
@@ -286,15 +290,15 @@ impl Node<'_> {
 fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
     let id = tree as u64;
     let node = |row| Reader::new(row).filter(|reader| reader.tree == tree).map(|reader| Node { id, reader });
-    fixed_row(disk, id)?.map(|row| node(row).ok_or_else(|| damaged(id))).transpose()
+    required_row(disk, id)?.map(|row| node(row).ok_or_else(|| damaged(id))).transpose()
 }
 
 pub(super) fn header(disk: &dyn DurableRead) -> Result<Option<Header>> {
-    fixed_row(disk, HEADER_ID)?.map(Header::decode).transpose()
+    required_row(disk, HEADER_ID)?.map(Header::decode).transpose()
 }
 
-/// Returns the header or a root. It may be missing only if the table is empty: damage must not look like an empty index.
-fn fixed_row(disk: &dyn DurableRead, id: u64) -> Result<Option<&[u8]>> {
+/// Returns the header or a node. It may be missing only if the table is empty: damage must not look like an empty index.
+fn required_row(disk: &dyn DurableRead, id: u64) -> Result<Option<&[u8]>> {
     match disk.get(Table::Node, &id.to_be_bytes())? {
         None if disk.last(Table::Node)?.is_some() || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0) => {
             Err(damaged(id))

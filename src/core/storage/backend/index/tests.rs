@@ -70,6 +70,18 @@ fn leaves_are_well_filled_in_any_order_of_keys() {
 }
 
 #[test]
+fn lookups_agree_with_a_scan_in_more_nodes_than_the_cache_holds() {
+    let store = MemoryStore::default();
+    write(&store, &(0..120_000).collect::<Vec<_>>(), 120_000, false);
+    assert!(nodes(&store).len() > 1200);
+    let disk = store.read().unwrap();
+    for (key, entry) in versions(&store) {
+        let found = [&key[..key.len() - 1], &key, &[&key, &[0][..]].concat()].map(|key| current_entry(&*disk, key).unwrap());
+        assert_eq!(found, [None, Some(entry), None]);
+    }
+}
+
+#[test]
 fn trees_shrink_when_keys_are_deleted_and_swept() {
     let (store, all) = (MemoryStore::default(), (0..12_000).collect::<Vec<u32>>());
     write(&store, &all, 5000, false);

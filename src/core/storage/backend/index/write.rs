@@ -8,8 +8,7 @@ use super::{
     super::{Batch, Result, Table},
     entry::{Entry, Summary, Tree, Version, history_key},
     node::{
-        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key_bytes, is_empty,
-        summarize_entry,
+        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key, is_empty, summarize_entry,
     },
 };
 use crate::revision::Revision;
@@ -244,16 +243,16 @@ impl<'a> Writer<'a> {
 /// Whether a node is small enough. At most half a node of its first key counts. So very long keys
 /// with a common prefix still share a node.
 fn fits(node: &[u8]) -> bool {
-    node.len() <= NODE_BYTES + first_key_bytes(node).saturating_sub(NODE_BYTES / 2)
+    node.len() <= NODE_BYTES + first_key(node).len().saturating_sub(NODE_BYTES / 2)
 }
 
 /// Distributes the pairs of adjacent nodes evenly. Returns the new nodes with their keys for the parent.
 fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
     let Reader { tree, level, .. } = Reader::new(nodes.first()?)?;
-    let without_first_key = |node: &Vec<u8>| node.len() - first_key_bytes(node);
+    let without_first_key = |node: &Vec<u8>| node.len() - first_key(node).len();
     let total: usize = nodes.iter().map(without_first_key).sum();
-    let first_key = nodes.iter().map(|node| first_key_bytes(node)).max()?.min(NODE_BYTES / 2);
-    let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key));
+    let first_key_bytes = nodes.iter().map(|node| first_key(node).len()).max()?.min(NODE_BYTES / 2);
+    let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key_bytes));
     let (mut done, mut new, mut pairs) = (Vec::new(), Builder::new(tree, level), 0);
     for node in nodes {
         let mut old = Reader::new(node)?;

@@ -1,7 +1,7 @@
 //! An open LMDB file: what its read transactions, its commits and the packing of records share.
 
 use std::sync::{
-    Arc, Weak,
+    Arc, OnceLock, Weak,
     atomic::{AtomicUsize, Ordering},
 };
 
@@ -11,7 +11,7 @@ use heed::{Database, Env, RoTxn, RwTxn, WithoutTls, types::Bytes as Raw};
 use parking_lot::Mutex;
 
 use super::{
-    super::{BackendError, Dictionaries, Result, pages},
+    super::{BackendError, Dictionaries, NodeCache, Result, pages},
     removal::GradualRemoval,
 };
 use crate::writeback::Writeback;
@@ -68,19 +68,35 @@ pub(super) struct OpenFile {
     pub handle: GradualRemoval,
 }
 
-/// Tracks the open read transactions. There is one `Arc` for each commit, with the file size after
-/// it. Each read transaction holds the `Arc` of the commit that it reads.
+/// What the read transactions of one commit share.
+#[derive(Default)]
+pub(super) struct Commit {
+    /// The file size after it.
+    allocated: u64,
+    /// The cache, with LMDB's number of the commit that it is for.
+    nodes: OnceLock<(usize, NodeCache)>,
+}
+
+impl Commit {
+    /// Returns the cache, unless `txn` reads other data: it may have begun just after the next commit.
+    pub(super) fn node_cache(&self, txn: &ReadTxn) -> Option<&NodeCache> {
+        let (id, nodes) = self.nodes.get_or_init(|| (txn.id(), NodeCache::default()));
+        (*id == txn.id()).then_some(nodes)
+    }
+}
+
+/// Tracks the open read transactions. Each holds the `Arc` of the commit that it reads.
 pub(super) struct Readers {
-    pub newest: ArcSwap<u64>,
+    pub newest: ArcSwap<Commit>,
     /// Earlier commits that are still being read, oldest first.
-    older: Mutex<Vec<Arc<u64>>>,
+    older: Mutex<Vec<Arc<Commit>>>,
     /// Transactions of the newest commit that wait to be used again. To begin a new one, a thread would
     /// have to take LMDB's lock, and find the roots of the trees again.
     idle: [CachePadded<Mutex<Option<IdleTxn>>>; IDLE_SLOTS],
 }
 
 /// A transaction with the commit that it reads.
-type IdleTxn = (Weak<u64>, ReadTxn);
+type IdleTxn = (Weak<Commit>, ReadTxn);
 
 /// Threads share a slot for idle transactions only if there are more threads than this.
 const IDLE_SLOTS: usize = 128;
@@ -90,7 +106,7 @@ pub(super) type ReadTxn = RoTxn<'static, WithoutTls>;
 impl Readers {
     pub(super) fn new(env: &Env<WithoutTls>) -> Self {
         Self {
-            newest: ArcSwap::from_pointee(allocated(env)),
+            newest: ArcSwap::from_pointee(Commit { allocated: allocated(env), ..Commit::default() }),
             older: Mutex::default(),
             idle: std::array::from_fn(|_| Default::default()),
         }
@@ -98,19 +114,19 @@ impl Readers {
 
     fn committed(&self, allocated: u64) {
         let mut older = self.older.lock();
-        older.push(self.newest.swap(Arc::new(allocated)));
+        older.push(self.newest.swap(Arc::new(Commit { allocated, ..Commit::default() })));
         older.retain(|commit| Arc::strong_count(commit) > 1);
         self.idle.iter().for_each(|slot| *slot.lock() = None);
     }
 
     /// Returns this thread's idle transaction if it reads `commit`.
-    pub(super) fn take_idle(&self, commit: &Arc<u64>) -> Option<ReadTxn> {
+    pub(super) fn take_idle(&self, commit: &Arc<Commit>) -> Option<ReadTxn> {
         let (of, txn) = self.idle[slot_of_thread()].lock().take()?;
         (of.as_ptr() == Arc::as_ptr(commit)).then_some(txn)
     }
 
     /// Keeps a transaction for the next read, unless there is a later commit, whose pages it would block.
-    pub(super) fn keep_idle(&self, commit: &Arc<u64>, txn: ReadTxn) {
+    pub(super) fn keep_idle(&self, commit: &Arc<Commit>, txn: ReadTxn) {
         // A commit empties the slots after it has replaced `newest`, so the check needs the lock.
         let mut slot = self.idle[slot_of_thread()].lock();
         if Arc::ptr_eq(&self.newest.load(), commit) {
@@ -119,14 +135,14 @@ impl Readers {
     }
 
     pub(super) fn count(&self) -> usize {
-        let readers = |commit: &Arc<u64>| Arc::strong_count(commit) - 1;
+        let readers = |commit: &Arc<Commit>| Arc::strong_count(commit) - 1;
         self.older.lock().iter().map(readers).sum::<usize>() + readers(&self.newest.load())
     }
 
     /// Returns the file size at the oldest commit that is still being read. `None` if only the
     /// newest one is.
     pub(super) fn oldest(&self) -> Option<u64> {
-        self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| **commit)
+        self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| commit.allocated)
     }
 }
 

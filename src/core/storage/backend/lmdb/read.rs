@@ -8,8 +8,8 @@ use std::{ops::Bound, ptr, sync::Arc};
 use heed::{RoRange, types::Bytes as Raw};
 
 use super::{
-    super::{BackendError, Dictionaries, DurableRead, Result, Row, Rows, Table, pages},
-    environment::{Environment, OpenFile, ReadTxn, Readers, Tree, fault, page_error},
+    super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
+    environment::{Commit, Environment, OpenFile, ReadTxn, Readers, Tree, fault, page_error},
     read_ahead::ReadAhead,
     rows::{checked, checked_joined_row, checked_row},
 };
@@ -20,7 +20,7 @@ pub(crate) struct LmdbRead {
     file: Arc<OpenFile>,
     readers: Arc<Readers>,
     /// Marks the commit as being read.
-    commit: Arc<u64>,
+    commit: Arc<Commit>,
 }
 
 impl Drop for LmdbRead {
@@ -109,6 +109,10 @@ impl DurableRead for LmdbRead {
 
     fn dictionaries(&self) -> &Dictionaries {
         &self.file.dictionaries
+    }
+
+    fn node_cache(&self) -> Option<&NodeCache> {
+        self.commit.node_cache(self.txn())
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
