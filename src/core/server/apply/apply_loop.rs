@@ -161,6 +161,8 @@ impl ApplyLoop {
             effects.extend(caused);
         }
         applier.end_batch();
+        let bytes = self.backend.state().active.bytes();
+        self.flush.request_if_full(bytes, self.backend.state().active.len());
         drop(applier);
         let last = &entries[applied - 1];
         self.progress.set_role(&self.members.read(), self.member_id);
@@ -173,7 +175,7 @@ impl ApplyLoop {
         self.effects(&effects);
         self.pending_requests.deliver(outcomes.into_iter());
         self.node.progress(Progress::Applied(last.index));
-        self.wait_for_flusher();
+        self.wait_for_flusher(bytes);
         Ok(applied)
     }
 
@@ -233,14 +235,8 @@ impl ApplyLoop {
         }
     }
 
-    /// Requests a flush when needed, and waits for it when too much memory is used.
-    fn wait_for_flusher(&self) {
-        let state = self.backend.state();
-        let (bytes, changes) = (state.active.bytes(), state.active.len());
-        drop(state);
-        if self.flush.wants(bytes, changes) {
-            self.flush.now();
-        }
+    /// Waits for the flusher if the `bytes` of the active generation are too many.
+    fn wait_for_flusher(&self, bytes: usize) {
         if bytes > OVERLAY_BYTES_MAX {
             tracing::warn!(overlay_bytes = bytes, "apply waits for the disk");
             self.flush.now();

@@ -115,6 +115,8 @@ struct Shared {
     peak_charged: AtomicU64,
     usable: AtomicU64,
     changes_per_flush: AtomicUsize,
+    /// Whether a flush was requested for the size of the active generation.
+    is_full: AtomicBool,
     flushed: ApplyProgress,
     stopped: AtomicBool,
     slow_apply_micros: AtomicUsize,
@@ -132,6 +134,7 @@ impl FlushSignal {
             peak_charged: AtomicU64::new(0),
             usable: AtomicU64::new(u64::MAX),
             changes_per_flush: AtomicUsize::new(*CHANGES_PER_FLUSH.start() as usize),
+            is_full: AtomicBool::new(false),
             flushed: ApplyProgress::default(),
             stopped: AtomicBool::new(false),
             slow_apply_micros: AtomicUsize::new(slow_apply.as_micros() as usize),
@@ -178,9 +181,14 @@ impl FlushSignal {
         answer.await.unwrap_or_else(|_| Err("quorate: the member is stopping".into()))
     }
 
-    /// Whether a generation of this size must be closed.
-    pub(crate) fn wants(&self, bytes: usize, changes: usize) -> bool {
-        changes.max(bytes / BYTES_PER_CHANGE) >= self.shared.changes_per_flush.load(Ordering::Relaxed)
+    /// Requests a flush if a generation of this size must be closed, but only once. A further request
+    /// might arrive too late for this generation, and would close the next one early.
+    pub(crate) fn request_if_full(&self, bytes: usize, changes: usize) {
+        if changes.max(bytes / BYTES_PER_CHANGE) >= self.shared.changes_per_flush.load(Ordering::Relaxed)
+            && !self.shared.is_full.swap(true, Ordering::Relaxed)
+        {
+            self.now();
+        }
     }
 
     /// Stops the flusher after a last flush.
@@ -226,11 +234,14 @@ impl FlushSignal {
 /// Returns the changes for one flush of a store with these numbers of keys and earlier versions.
 ///
 /// Changes wait in memory, so a small store flushes early. But a flush rewrites each leaf of the index
-/// that it changes, so a large store must collect about 16 changes for each leaf that it may touch.
-fn changes_per_flush(keys: u64, versions: u64) -> usize {
+/// that it changes, so a large store must collect about 8 changes for each leaf that it may touch.
+///
+/// While a reader keeps pages from being reused, each flush adds its leaves to the file. So flushes become
+/// larger with the bytes that the file has `grown` meanwhile. A short read hardly changes them.
+fn changes_per_flush(keys: u64, versions: u64, grown: u64) -> usize {
     const ENTRIES_PER_LEAF: u64 = 128;
     let leaves = keys / ENTRIES_PER_LEAF + keys.min(versions / ENTRIES_PER_LEAF);
-    (16 * leaves).clamp(*CHANGES_PER_FLUSH.start(), *CHANGES_PER_FLUSH.end()) as usize
+    (8 * leaves).max(grown / BYTES_PER_CHANGE as u64).clamp(*CHANGES_PER_FLUSH.start(), *CHANGES_PER_FLUSH.end()) as usize
 }
 
 /// The parts of the flush thread.
@@ -370,13 +381,11 @@ impl Flusher {
         // its key to a record, to the history and to a copy of its leaf.
         let disk = durable.read()?;
         let (keys, history) = (Summary::of_tree(&*disk, Tree::Current)?, Summary::of_tree(&*disk, Tree::History)?);
-        // While a reader keeps pages from being reused, each flush adds its leaves to the file.
-        let is_reusing = durable.grown_under_reader() == 0;
-        let changes =
-            if is_reusing { changes_per_flush(keys.entries, history.entries) } else { *CHANGES_PER_FLUSH.end() as usize };
+        let grown = durable.grown_under_reader();
+        let changes = changes_per_flush(keys.entries, history.entries, grown);
         self.signal.shared.changes_per_flush.store(changes, Ordering::Relaxed);
         let for_deletes = 3 * keys.key_bytes + DELETE_BYTES * keys.entries;
-        let reusable = if is_reusing { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        let reusable = if grown == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
         // Under a limit of the address space, the file is full before the disk is.
         let map = DiskSpace { free: durable.bytes_max().saturating_sub(sizes.allocated), total: durable.bytes_max() };
         let usable = self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)).min(map.usable(reusable));
@@ -467,7 +476,10 @@ impl Flusher {
         // The disk is measured before the generation is dropped, so that the space quota always
         // counts its changes in one of the two.
         self.measure_disk()?;
-        let swept = flush.finish(&self.backend);
+        let (before, swept) = (self.backend.state(), flush.finish(&self.backend));
+        // Freeing a generation takes milliseconds. So the batch that is being applied must not be its last user.
+        drop(self.applier.lock());
+        drop(before);
         self.signal.shared.flushed.advance(applied.index, applied.term);
         (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
         self.node.progress(Progress::Flushed(applied));
@@ -501,6 +513,7 @@ impl Flusher {
     /// with it.
     fn close(&self, on_disk: &OnDisk) -> Option<(ClosedGeneration, Option<Slice>)> {
         let mut applier = self.applier.lock();
+        self.signal.shared.is_full.store(false, Ordering::Relaxed);
         // The slice is taken under the lock, so that it belongs to the same state, and its
         // compaction is in this generation or an earlier one.
         let slice = self.slice(on_disk);

@@ -207,6 +207,31 @@ fn entries_applied_before_the_thread_started_are_flushed() {
 }
 
 #[test]
+fn full_generation_requests_one_flush() {
+    let world = World::new();
+    let (flusher, signal) = world.flusher();
+    for index in 1..3 {
+        world.apply([put(index, "a")]);
+        (2040..2060).for_each(|changes| signal.request_if_full(0, changes));
+        assert_eq!(flusher.woken.try_iter().count(), 1);
+        flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    }
+}
+
+/// Regression: any read during a commit let the next generation of a small store grow to 50 MB.
+#[test]
+fn short_read_does_not_postpone_the_next_flush() {
+    let world = World::new();
+    let (flusher, signal) = world.flusher();
+    let _reader = world.hooked.read().unwrap();
+    world.apply([put(1, "a")]);
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    assert!(world.hooked.grown_under_reader() > 0);
+    signal.request_if_full(0, 2048);
+    assert!(!flusher.woken.is_empty());
+}
+
+#[test]
 fn full_disk_stops_the_flusher_and_releases_waiting_threads() {
     let world = World::new();
     world.apply([put(1, "a")]);
