@@ -426,7 +426,7 @@ impl Member {
     /// Returns the simulated time of the next tick or timer.
     pub(crate) fn next_timer(&self, options: &MemberOptions) -> Option<Nanos> {
         let process = self.process.as_ref()?;
-        let tick = process.assembly.raft.next_tick();
+        let tick = process.assembly.raft.next_turn();
         let at = process.clock.next_wake().map_or(tick, |wake| wake.min(tick));
         Some(self.time.true_time((at - options.origin).as_nanos() as u64))
     }

@@ -10,6 +10,7 @@
 //! the log in the turn itself. Requests that arrive during the sync form the next batch.
 
 mod changes;
+mod commit_notices;
 mod forwarded;
 mod queued_proposals;
 mod reads;
@@ -26,8 +27,8 @@ use std::{
 use tokio::sync::watch;
 
 use self::{
-    changes::QueuedChanges, forwarded::ForwardedProposals, queued_proposals::QueuedProposals, reads::PendingReads,
-    stalled_disk::StalledDisk,
+    changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals, queued_proposals::QueuedProposals,
+    reads::PendingReads, stalled_disk::StalledDisk,
 };
 use super::{
     mailbox::{Control, Inbox, Mailbox, WakeOn},
@@ -127,6 +128,7 @@ pub struct NodeLoop {
     queued_proposals: QueuedProposals,
     forwarded: ForwardedProposals,
     queued_changes: QueuedChanges,
+    commit_notices: CommitNotices,
     stalled_disk: StalledDisk,
     reads: PendingReads,
     backlog: Backlog,
@@ -186,6 +188,7 @@ impl NodeLoop {
             forwarded: ForwardedProposals::default(),
             queued_changes: QueuedChanges::default(),
             stalled_disk: StalledDisk::new(options.tick * options.node.election_ticks as u32, now),
+            commit_notices: CommitNotices::default(),
             reads: PendingReads::default(),
             backlog: Backlog::default(),
             first_wait_skipped: !options.initial_election_tick_advance,
@@ -226,7 +229,7 @@ impl NodeLoop {
         loop {
             return_free_memory();
             let wake_on = self.wakes_on();
-            let until = if self.node.has_more_to_send() { self.wiring.clock.now() } else { self.next_tick };
+            let until = if self.node.has_more_to_send() { self.wiring.clock.now() } else { self.next_turn() };
             self.mailbox.take(&mut self.inbox, until, wake_on);
             if self.turn()? == Turn::Stopped {
                 return Ok(());
@@ -248,9 +251,9 @@ impl NodeLoop {
         self.node.has_more_to_send() || self.mailbox.has_work(self.wakes_on())
     }
 
-    /// When the next tick is due.
-    pub fn next_tick(&self) -> Instant {
-        self.next_tick
+    /// When the next turn is due, even if the mailbox stays empty.
+    pub fn next_turn(&self) -> Instant {
+        self.commit_notices.due().map_or(self.next_tick, |due| due.min(self.next_tick))
     }
 
     /// Takes everything from the mailbox and does one turn, without waiting.
@@ -270,6 +273,10 @@ impl NodeLoop {
     fn turn(&mut self) -> Result<Turn, LogFault> {
         let now = self.wiring.clock.now();
         let mut inbox = std::mem::take(&mut self.inbox);
+        let notices = self.commit_notices.release(&inbox.messages, now);
+        if !notices.is_empty() {
+            self.wiring.transport.send(notices);
+        }
         self.take_reports(&mut inbox)?;
         self.take_messages(&mut inbox);
         if now >= self.next_tick {
@@ -485,11 +492,12 @@ impl NodeLoop {
             self.node.hold_committed(self.backlog.is_full());
             let Some(effects) = self.node.poll() else { break };
             self.publish_status();
-            let Effects { send, write, committed, install_snapshot, reads, leadership } = effects;
+            let Effects { mut send, write, committed, install_snapshot, reads, leadership } = effects;
             if let Some(leadership) = leadership {
                 self.leadership_changed(leadership);
             }
             if !send.is_empty() {
+                self.commit_notices.delay(&mut send, self.wiring.clock.now());
                 self.wiring.transport.send(send);
             }
             self.send_to_apply(committed);

@@ -1,0 +1,114 @@
+//! Lets the next append announce a commit, while writes follow each other closely.
+//!
+//! After each commit, the leader sends its followers a *commit notice*: an append without entries. For
+//! a single client, these notices and their responses are half of all messages. An append with entries
+//! also has the commit index, so a notice may wait for one. Raft tolerates any delay or loss of a message.
+
+use std::time::{Duration, Instant};
+
+use quorate_proto::peer::Message;
+
+use crate::peer::message_type::{APPEND, PROPOSE, READ_INDEX};
+
+/// A notice waits at most this long, and only if an append followed the last one as quickly.
+const DELAY: Duration = Duration::from_millis(1);
+/// No notice waits for this time after one has waited in vain, or after a request of a follower's client.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// The notices that wait: at most one for each follower.
+#[derive(Default)]
+pub(super) struct CommitNotices {
+    waiting: Vec<Message>,
+    /// [`DELAY`] after the oldest waiting notice, or else after the last notice.
+    due: Option<Instant>,
+    expects_append: bool,
+    paused_until: Option<Instant>,
+}
+
+impl CommitNotices {
+    /// Takes the notices that can wait out of `messages`, and drops those that these replace.
+    pub(super) fn delay(&mut self, messages: &mut Vec<Message>, now: Instant) {
+        messages.retain_mut(|message| {
+            if message.r#type != APPEND {
+                return true;
+            }
+            let is_notice = message.entries.is_empty();
+            if !is_notice {
+                self.expects_append = Some(now) < self.due;
+            } else if self.waiting.is_empty() {
+                self.due = Some(now + DELAY);
+            }
+            self.waiting.retain(|notice| notice.to != message.to);
+            let waits = is_notice && self.expects_append && self.paused_until <= Some(now);
+            self.waiting.extend(waits.then(|| std::mem::take(message)));
+            !waits
+        });
+    }
+
+    /// Returns the notices that must be sent: they are due, or `received` shows that a follower needs them.
+    pub(super) fn release(&mut self, received: &[Message], now: Instant) -> Vec<Message> {
+        if self.due().is_none_or(|due| now < due)
+            && !received.iter().any(|message| matches!(message.r#type, PROPOSE | READ_INDEX))
+        {
+            return Vec::new();
+        }
+        std::mem::replace(self, Self { paused_until: Some(now + PAUSE), ..Self::default() }).waiting
+    }
+
+    /// When the waiting notices must be sent, if there are any.
+    pub(super) fn due(&self) -> Option<Instant> {
+        self.due.filter(|_| !self.waiting.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends an append with this many entries to two followers. Returns how many of them leave.
+    fn send(notices: &mut CommitNotices, entries: usize, now: Instant) -> usize {
+        let append = |to| Message { r#type: APPEND, to, entries: vec![Default::default(); entries], ..Message::default() };
+        let mut messages = vec![append(2), append(3)];
+        notices.delay(&mut messages, now);
+        messages.len()
+    }
+
+    fn waiting(now: Instant) -> CommitNotices {
+        let mut notices = CommitNotices::default();
+        assert_eq!([1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)), [2, 2, 2, 0]);
+        notices
+    }
+
+    #[test]
+    fn separate_writes_are_announced_at_once() {
+        let (mut notices, start) = (CommitNotices::default(), Instant::now());
+        for write in 0..3 {
+            assert_eq!([1, 0].map(|entries| send(&mut notices, entries, start + DELAY * write)), [2, 2]);
+        }
+    }
+
+    #[test]
+    fn next_append_replaces_the_notices() {
+        let now = Instant::now();
+        let mut notices = waiting(now);
+        assert_eq!((send(&mut notices, 1, now), notices.due()), (2, None));
+    }
+
+    #[test]
+    fn later_notices_do_not_extend_the_wait() {
+        let now = Instant::now();
+        let mut notices = waiting(now);
+        assert_eq!(send(&mut notices, 0, now + DELAY / 2), 0);
+        assert_eq!([DELAY / 2, DELAY].map(|waited| notices.release(&[], now + waited).len()), [0, 2]);
+    }
+
+    #[test]
+    fn requests_of_followers_do_not_wait() {
+        for r#type in [PROPOSE, READ_INDEX] {
+            let now = Instant::now();
+            let mut notices = waiting(now);
+            assert_eq!(notices.release(&[Message { r#type, ..Message::default() }], now).len(), 2);
+            assert_eq!([1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)), [2; 4]);
+        }
+    }
+}
