@@ -7,8 +7,7 @@
 //!   message.
 //! - Of the response only `grpc-status` is read.
 //! - All calls of a connection share one `h2` connection. What they write in one turn of the
-//!   runtime is sent with one system call, because [`NoVectoredWrites`] hides vectored writes, for
-//!   which `h2` would flush each message.
+//!   runtime is sent with one system call, as in Go's client.
 //!
 //! Not supported: compression and retries. After a lost connection its clients stop.
 
@@ -20,7 +19,7 @@ use std::{
     rc::Rc,
     str::FromStr,
     sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Poll, ready},
     time::Duration,
 };
 
@@ -30,13 +29,13 @@ use h2::{RecvStream, SendStream, client::SendRequest};
 use http::{HeaderMap, Request, header};
 use prost::Message;
 use quorate_proto::etcdserverpb::AuthenticateResponse;
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    time::{Instant, Sleep},
-};
+use tokio::time::{Instant, Sleep};
 
 use super::{failure::Failure, method, token::AuthToken};
-use quorate_core::security::tls::{ClientTls, Stream, connect::Connector};
+use quorate_core::{
+    client_port::ClientStream,
+    security::tls::{ClientTls, connect::Connector},
+};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
@@ -119,7 +118,7 @@ impl Http2Connection {
         let url = endpoint.url(tls);
         let stream = Connector::new(&url, tls)?.connect().await?;
         let (sender, mut connection) =
-            quorate_core::http_limits::load_generator().handshake::<_, Bytes>(NoVectoredWrites(stream)).await?;
+            quorate_core::http_limits::load_generator().handshake::<_, Bytes>(ClientStream::outgoing(stream)).await?;
         let mut pings = connection.ping_pong().expect("the ping handle is taken once");
         let mut pong = pin!(pings.ping(h2::Ping::opaque()));
         poll_fn(|cx| {
@@ -443,29 +442,6 @@ impl TimeLimit {
             }
         })
         .await
-    }
-}
-
-/// A socket without vectored writes, so that `h2` collects small messages in its own buffer.
-struct NoVectoredWrites(Stream);
-
-impl AsyncRead for NoVectoredWrites {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
-    }
-}
-
-impl AsyncWrite for NoVectoredWrites {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, buf)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
     }
 }
 

@@ -4,31 +4,39 @@
 //! so other members forward renewals and questions about remaining times to it.
 
 use std::{
-    pin::{Pin, pin},
+    collections::VecDeque,
     sync::Arc,
+    task::{Poll, ready},
     time::Duration,
 };
 
-use futures_util::StreamExt;
+use futures_util::{
+    FutureExt, Stream, StreamExt,
+    stream::{self, BoxStream},
+};
+use http::Request;
+use prost::Message;
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest,
     LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
-    lease_server,
 };
 use tokio::sync::mpsc;
-use tokio_stream::{Stream, wrappers::ReceiverStream};
-use tonic::{Request, Response, Status, Streaming};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
 
 use super::grpc::{
     audited,
     blocking::run_blocking,
-    credentials::{RequestCredentials, accept_request, check_metadata},
+    credentials::{RequestCredentials, check_metadata},
     error::{ApiError, unexpected_reply},
     reads::admit_long_read,
     space_quota::{LEASE_COST_BYTES, check_space},
+    streaming::{Requests, StreamMessage},
+    unary::PlainResponse,
 };
 use crate::{
     limits,
+    listener::call_metrics::RequestBody,
     peer::{LeaderFuture, LeaderLink},
     security::{audit::Change, users::Caller},
     server::{
@@ -184,37 +192,31 @@ impl LeaseService {
         })
     }
 
-    /// Serves the requests of a stream until one fails. Those that are available at the same time
-    /// are renewed together.
-    async fn serve_keep_alives(
+    /// Serves `LeaseLeases`. The caller must have read access to the keys of each lease.
+    pub(crate) async fn list(
         &self,
         credentials: &RequestCredentials,
-        requests: impl Stream<Item = Result<LeaseKeepAliveRequest, Status>>,
-        answers: &mpsc::Sender<Result<LeaseKeepAliveResponse, Status>>,
-    ) {
-        let mut requests = pin!(requests.ready_chunks(RENEWALS_AT_ONCE));
-        while let Some(chunk) = requests.next().await {
-            let count = chunk.len();
-            let ids: Vec<i64> = chunk.into_iter().map_while(|request| Some(request.ok()?.id)).collect();
-            let mut answered = 0;
-            while answered < ids.len() {
-                let renewed = match self.keep_alive(credentials, &ids[answered..]).await {
-                    Ok(renewed) => renewed.into_iter().map(Ok).collect(),
-                    Err(status) => vec![Err(status)],
-                };
-                answered += renewed.len();
-                for answer in renewed {
-                    let failed = answer.is_err();
-                    if answers.send(answer).await.is_err() || failed {
-                        return;
-                    }
-                }
-            }
-            // The stream is broken, so there is no response to send.
-            if ids.len() < count {
-                return;
-            }
-        }
+        _: LeaseLeasesRequest,
+    ) -> Result<LeaseLeasesResponse, Status> {
+        let caller = credentials.require_user(&self.server).await?;
+        // This is a long read, because there may be a million leases.
+        let _turn = admit_long_read(&self.server, credentials).await?;
+        let server = self.server.clone();
+        let leases = run_blocking(move || list_leases(&server, &caller.author)).await?;
+        Ok(LeaseLeasesResponse { header: self.server.header_at(0), leases })
+    }
+
+    /// Serves `LeaseKeepAlive`, and returns its responses.
+    pub(crate) fn open_stream(self, request: Request<RequestBody>) -> Result<impl Stream<Item = Renewed>, Status> {
+        let (head, body) = request.into_parts();
+        let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
+        let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
+        check_metadata(&self.server, &head.headers)?;
+        let (ids, responses) = Default::default();
+        let renewals =
+            Box::new(Renewals { service: self, credentials: credentials.clone(), requests, ids, responses, end: None });
+        let next = |mut renewals: Box<Renewals>| async { Ok(renewals.next().await?.map(|response| (response, renewals))) };
+        Ok(renew_ahead(stream::try_unfold(renewals, next).boxed(), credentials))
     }
 
     /// Renews leases at the leader. Returns the TTL of each in seconds, or 0 if there is no such
@@ -263,59 +265,80 @@ impl LeaseService {
     }
 }
 
-#[tonic::async_trait]
-impl lease_server::Lease for LeaseService {
-    async fn lease_grant(&self, request: Request<LeaseGrantRequest>) -> Result<Response<LeaseGrantResponse>, Status> {
-        let (credentials, request) = accept_request(&self.server, request)?;
-        self.grant(&credentials, request).await.map(Response::new)
-    }
+type Renewed = Result<LeaseKeepAliveResponse, Status>;
 
-    async fn lease_revoke(&self, request: Request<LeaseRevokeRequest>) -> Result<Response<LeaseRevokeResponse>, Status> {
-        let (credentials, request) = accept_request(&self.server, request)?;
-        self.revoke(&credentials, request).await.map(Response::new)
-    }
+/// The state of a `LeaseKeepAlive` stream.
+struct Renewals {
+    service: LeaseService,
+    credentials: RequestCredentials,
+    requests: Requests<RequestBody>,
+    /// The leases that are still to be renewed.
+    ids: Vec<i64>,
+    responses: VecDeque<LeaseKeepAliveResponse>,
+    /// How the requests have ended.
+    end: Option<Result<(), Status>>,
+}
 
-    type LeaseKeepAliveStream = Pin<Box<dyn Stream<Item = Result<LeaseKeepAliveResponse, Status>> + Send>>;
-
-    async fn lease_keep_alive(
-        &self,
-        request: Request<Streaming<LeaseKeepAliveRequest>>,
-    ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
-        check_metadata(&self.server, request.metadata().as_ref())?;
-        let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
-        let (answers, stream) = mpsc::channel(ANSWERS_AHEAD);
-        let (service, requests) = (self.clone(), request.into_inner());
-        // Renewals must continue while the client has no capacity for their responses.
-        credentials.clone().spawn(async move {
-            tokio::select! {
-                () = answers.closed() => {}
-                () = service.serve_keep_alives(&credentials, requests, &answers) => {}
+impl Renewals {
+    /// Returns the next response. Requests that are available at the same time are renewed together.
+    async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
+        if self.responses.is_empty() {
+            while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
+                let next = self.requests.next();
+                match if self.ids.is_empty() { Some(next.await) } else { next.now_or_never() } {
+                    Some(Ok(Some(LeaseKeepAliveRequest { id }))) => self.ids.push(id),
+                    Some(end) => self.end = Some(end.map(drop)),
+                    None => break,
+                }
             }
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
-    }
-
-    async fn lease_time_to_live(
-        &self,
-        request: Request<LeaseTimeToLiveRequest>,
-    ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
-        let (credentials, request) = accept_request(&self.server, request)?;
-        self.time_to_live(&credentials, request).await.map(Response::new)
-    }
-
-    async fn lease_leases(&self, request: Request<LeaseLeasesRequest>) -> Result<Response<LeaseLeasesResponse>, Status> {
-        let (credentials, LeaseLeasesRequest {}) = accept_request(&self.server, request)?;
-        let caller = credentials.require_user(&self.server).await?;
-        // This is a long read, because there may be a million leases.
-        let _turn = admit_long_read(&self.server, &credentials).await?;
-        let server = self.server.clone();
-        let leases = run_blocking(move || list_leases(&server, &caller.author)).await?;
-        Ok(Response::new(LeaseLeasesResponse { header: self.server.header_at(0), leases }))
+            if self.ids.is_empty() {
+                return self.end.take().transpose().map(|_| None);
+            }
+            // In a box, so that an idle stream is small.
+            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids)).await?.into();
+            self.ids.drain(..self.responses.len());
+        }
+        Ok(self.responses.pop_front())
     }
 }
 
-/// Lists all leases. The caller must have read access to the keys of each. On the leader, those
-/// that expire first come first.
+/// Lets renewals continue while the client has no capacity for their responses.
+///
+/// The first response of a call never waits for that. So a stream with one renewal needs no queue.
+fn renew_ahead(mut responses: BoxStream<'static, Renewed>, credentials: RequestCredentials) -> impl Stream<Item = Renewed> {
+    let mut count = 0;
+    stream::poll_fn(move |cx| {
+        let response = ready!(responses.poll_next_unpin(cx));
+        count += u64::from(response.is_some());
+        if count == 2 && response.is_some() {
+            let (queue, queued) = mpsc::channel(ANSWERS_AHEAD);
+            let mut rest = std::mem::replace(&mut responses, ReceiverStream::new(queued).boxed());
+            credentials.spawn(async move {
+                while let Some(response) = tokio::select! { () = queue.closed() => None, response = rest.next() => response }
+                    && queue.send(response).await.is_ok()
+                {}
+            });
+        }
+        Poll::Ready(response)
+    })
+}
+
+impl StreamMessage for LeaseKeepAliveResponse {
+    fn bytes(&self) -> usize {
+        self.encoded_len()
+    }
+
+    fn append_to(&self, out: &mut Vec<u8>) {
+        self.encode_raw(out);
+    }
+}
+
+impl PlainResponse for LeaseGrantResponse {}
+impl PlainResponse for LeaseRevokeResponse {}
+impl PlainResponse for LeaseTimeToLiveResponse {}
+impl PlainResponse for LeaseLeasesResponse {}
+
+/// Lists all leases. On the leader, those that expire first come first.
 fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus>, Status> {
     let state = &server.state;
     let mut ids: Vec<i64> = Vec::new();

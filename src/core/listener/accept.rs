@@ -40,7 +40,7 @@ use tower_service::Service;
 
 use super::{
     bind::Accepted,
-    body::{BoxError, Incoming, OutgoingBody},
+    body::{BoxError, ByteBody, Incoming},
     call_metrics::RequestBody,
     calls::{CallQueue, WithCalls},
     connection_info::{AfterUpgrade, ConnectionInfo},
@@ -109,7 +109,7 @@ pub(crate) async fn serve<G, GB, H>(
     stop: CancellationToken,
 ) where
     G: ConnectionService<RequestBody, GB>,
-    GB: OutgoingBody,
+    GB: ByteBody,
     H: HttpHandler,
 {
     let (tls, plain) = (listener.tls.clone(), listener.plain);
@@ -135,10 +135,9 @@ pub(crate) async fn serve<G, GB, H>(
         };
         // Each poll of a token takes its lock, so connections do not share one.
         let server = ConnectionServer { stop: server.stop.child_token(), ..server.clone() };
-        connections.spawn(async move {
-            let _slot = slot;
-            server.serve_connection(accepted).await;
-        });
+        let thread = server.limits.choose_thread();
+        let counted = (slot, Arc::clone(&thread));
+        connections.spawn_on(server.serve_connection(accepted).map(|()| drop(counted)), &thread);
     }
     drop(listener);
     let all_ended = async { while connections.join_next().await.is_some() {} };
@@ -153,15 +152,15 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
     async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted)
     where
         G: ConnectionService<RequestBody, GB>,
-        GB: OutgoingBody,
+        GB: ByteBody,
     {
         let Self { serves, grpc, http, metrics, limits, stop, tls, plain } = self;
         let source = remote.map(|remote| Source::from(remote.ip())).unwrap_or_default();
         let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
-        if let Err(error) = socket.set_nodelay().and_then(|()| socket.set_keepalive()) {
-            tracing::debug!(remote, %error, "a connection closed immediately");
-            return;
-        }
+        let socket = match socket.set_nodelay().and_then(|()| socket.set_keepalive()).and_then(|()| socket.into_this_runtime()) {
+            Ok(socket) => socket,
+            Err(error) => return tracing::debug!(remote, %error, "a connection closed immediately"),
+        };
         let opened = tokio::select! {
             () = stop.cancelled() => return,
             opened = open(socket, tls, plain, serves, &limits) => opened,
@@ -250,7 +249,7 @@ async fn handle_requests<G, GB, H>(
     mut close_requested: oneshot::Receiver<CloseReason>,
 ) where
     G: ConnectionService<RequestBody, GB>,
-    GB: OutgoingBody,
+    GB: ByteBody,
     H: HttpHandler,
 {
     let info = Arc::clone(&handler.connection);

@@ -13,13 +13,16 @@ use http_body::{Body, Frame};
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 use tonic::Status;
 
+/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
+pub(crate) const PREFIX_BYTES: usize = 5;
+
 /// A boxed error.
 pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
 
-/// Body of a response.
-pub(crate) trait OutgoingBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
+/// The body of a request or a response.
+pub(crate) trait ByteBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
 
-impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> OutgoingBody for B {}
+impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> ByteBody for B {}
 
 /// The body of a request on a client's connection.
 pub(crate) enum Incoming {

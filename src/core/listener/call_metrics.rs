@@ -17,7 +17,7 @@ use prost::Message as _;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{
-    body::{CallBody, header},
+    body::{CallBody, PREFIX_BYTES, header},
     call_reports::CallReport,
     connection_info::ConnectionInfo,
     grpc_timeout::parse_timeout,
@@ -35,8 +35,6 @@ use crate::{
 
 /// The gRPC status code of a call that its client cancelled.
 const CANCELLED: usize = 1;
-/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-const PREFIX_BYTES: usize = 5;
 
 /// All methods of the public services, read from their descriptors, and those of the health
 /// service.

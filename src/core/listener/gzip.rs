@@ -19,12 +19,10 @@ use http_body::{Body, Frame};
 use tonic::Status;
 
 use super::{
-    body::{BoxError, header},
+    body::{BoxError, PREFIX_BYTES, header},
     unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 
-/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-const PREFIX_BYTES: usize = 5;
 /// Bytes by which the messages of all open calls may have grown. A call is charged for its largest
 /// message, because the decoder keeps a buffer of that size. Above the limit, the oldest calls are cancelled.
 static GROWTH: LazyLock<Arc<UnfinishedRequests>> = LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
 
 use super::{
     call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
@@ -27,6 +30,8 @@ const RESERVED_FDS_MAX: u64 =
     AcceptLimits::DEFAULT.connections_max as u64 + AcceptLimits::DEFAULT.half_open_max as u64 + RESERVED_FDS_MIN;
 /// Within these limits, one eighth of all descriptors is reserved.
 const RESERVED_FRACTION: u64 = 8;
+/// The descriptors of a tokio runtime.
+const FDS_PER_THREAD: usize = 4;
 /// Connections allowed even if there are few descriptors.
 const CONNECTIONS_MIN: u64 = 16;
 /// A quarter of all connections may be half open.
@@ -41,6 +46,8 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
+    /// The runtimes for connections. Each connection holds a clone of its own.
+    threads: Arc<[Arc<Handle>]>,
     pub(super) streams_max: u32,
     /// The interval and the timeout of pings.
     pub(super) pings: (Duration, Duration),
@@ -65,6 +72,7 @@ impl ConnectionLimits {
     pub(super) fn with_slots(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize, slots: usize) -> Self {
         Self {
             slots: Arc::new(Semaphore::new(slots)),
+            threads: Arc::default(),
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             pings: (config.grpc_keepalive_interval, config.grpc_keepalive_timeout),
             rejections: Arc::default(),
@@ -83,6 +91,18 @@ impl ConnectionLimits {
             reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, traces)),
             ..self
         }
+    }
+
+    /// Spreads the connections over these runtimes. Otherwise they run on that of their listener.
+    pub(crate) fn with_threads(self, threads: &[Handle]) -> Self {
+        let spare = self.slots.available_permits().saturating_sub(CONNECTIONS_MIN as usize);
+        self.slots.forget_permits(spare.min(FDS_PER_THREAD * threads.len()));
+        Self { threads: threads.iter().cloned().map(Arc::new).collect(), ..self }
+    }
+
+    /// Returns the runtime with the fewest connections. A connection counts until the result is dropped.
+    pub(super) fn choose_thread(&self) -> Arc<Handle> {
+        self.threads.iter().min_by_key(|thread| Arc::strong_count(thread)).map_or_else(|| Handle::current().into(), Arc::clone)
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the

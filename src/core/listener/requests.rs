@@ -23,7 +23,7 @@ use tonic::Status;
 use tower_service::Service;
 
 use super::{
-    body::{BoxError, CallBody, Incoming, OutgoingBody},
+    body::{BoxError, ByteBody, CallBody, Incoming},
     call_metrics::{Call, RequestBody, ResponseBody},
     connection_info::{ConnectionInfo, add_connection},
     connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
@@ -59,7 +59,7 @@ pub(crate) struct RequestHandler<G, H> {
 impl<G, GB, H> RequestHandler<G, H>
 where
     G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible, Future: Unpin>,
-    GB: OutgoingBody,
+    GB: ByteBody,
     H: HttpHandler,
 {
     /// Passes a request to the gRPC services or the HTTP endpoints.
@@ -170,7 +170,7 @@ fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> 
     (bytes >= HELD_BYTES_MIN).then(|| usage.charge(bytes))
 }
 
-impl<GB: OutgoingBody> Body for CountedBody<GB> {
+impl<GB: ByteBody> Body for CountedBody<GB> {
     type Data = UnreadData;
     type Error = BoxError;
 

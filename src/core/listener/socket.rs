@@ -25,7 +25,9 @@ use crate::clock;
 /// the HTTP/2 library reads all available data before it hands out the first call.
 const READS_PER_TURN: usize = 2;
 /// Bytes of HTTP/2 frames that are joined into one write. Frames of half this size are not copied.
-const JOINED_BYTES_MAX: usize = 16 * 1024;
+const JOINED_BYTES_MAX: usize = 64 * 1024;
+/// Most writes fit into a buffer of this size.
+const FIRST_BUFFER_BYTES: usize = 4 * 1024;
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
@@ -79,7 +81,8 @@ impl Output {
         if is_large {
             return Pin::new(io).poll_write_vectored(cx, data);
         }
-        self.bytes.reserve(if self.bytes.is_empty() { JOINED_BYTES_MAX } else { length });
+        let capacity = if self.bytes.len() + length <= FIRST_BUFFER_BYTES { FIRST_BUFFER_BYTES } else { JOINED_BYTES_MAX };
+        self.bytes.reserve(capacity - self.bytes.len());
         data.iter().for_each(|part| self.bytes.extend_from_slice(part));
         Poll::Ready(Ok(length))
     }
@@ -150,13 +153,21 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
             }
         }
         let protocol = if first == PREFACE { Protocol::Http2 } else { Protocol::Http1 };
-        let input = AnyAuthority::new(&first[..len]);
-        let (output, last_read) = ((protocol == Protocol::Http2).then(Output::default), Arc::new(Mutex::new(clock::now())));
-        Ok((protocol, Self { io, input, reads: 0, half_close: None, output, last_read }))
+        Ok((protocol, Self::new(io, protocol, &first[..len])))
     }
 }
 
 impl<IO> ClientStream<IO> {
+    /// Wraps the client's own end of an HTTP/2 connection, so that its writes are joined too.
+    pub fn outgoing(io: IO) -> Self {
+        Self::new(io, Protocol::Http2, &[])
+    }
+
+    fn new(io: IO, protocol: Protocol, first_bytes: &[u8]) -> Self {
+        let (output, last_read) = ((protocol == Protocol::Http2).then(Output::default), Arc::new(Mutex::new(clock::now())));
+        Self { io, input: AnyAuthority::new(first_bytes), reads: 0, half_close: None, output, last_read }
+    }
+
     pub(super) fn get_ref(&self) -> &IO {
         &self.io
     }

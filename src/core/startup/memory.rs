@@ -1,16 +1,9 @@
 //! Memory of this process: its limit, and returning unused memory to the system.
 
-use std::{fs, thread, time::Duration};
+use std::fs;
 
-use tokio::{runtime::Handle, time::sleep};
+use crate::limits;
 
-use crate::{
-    background::{RETURN_INTERVAL, return_free_memory, spawn_task},
-    limits,
-};
-
-/// About how long it takes to wake a thread.
-const WAKE_TIME: Duration = Duration::from_micros(50);
 /// Memory limits of the control group of a container or service: cgroup v2, then v1.
 const GROUP_LIMITS: [&str; 2] = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
 
@@ -45,22 +38,6 @@ pub(crate) fn limit_heap_of_libraries() {
         #[expect(unsafe_code, reason = "glibc has no safe interface to its options")]
         unsafe {
             libc::mallopt(option, bytes);
-        }
-    }
-}
-
-/// Makes the threads of this runtime return their free memory, as long as the member runs.
-#[expect(clippy::disallowed_methods, reason = "a task must block its thread; the simulator does not run this")]
-pub(crate) async fn return_memory_of_workers() {
-    let workers = Handle::current().metrics().num_workers() as u32;
-    loop {
-        sleep(RETURN_INTERVAL).await;
-        for _ in 0..workers {
-            spawn_task(async move {
-                return_free_memory();
-                // This leaves the other tasks to the other threads.
-                thread::sleep(WAKE_TIME * workers);
-            });
         }
     }
 }

@@ -26,17 +26,14 @@ mod opening;
 mod ports;
 mod repair;
 mod running_member;
+mod threads;
 mod tls_files;
 mod upkeep;
 
 use std::{num::NonZero, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use tokio::{
-    runtime::{Builder, Runtime},
-    sync::watch,
-    time::timeout,
-};
+use tokio::{runtime::Handle, sync::watch, time::timeout};
 
 pub use error::{JoinError, ServeError};
 pub use opening::{OpenedMember, open_member};
@@ -44,12 +41,14 @@ pub use repair::replace_state_and_log;
 pub use tokio_util::sync::CancellationToken;
 
 use self::{
-    ports::{BoundPorts, Monitoring, ServingPorts},
+    ports::{BoundPorts, Monitoring, Runtimes, ServingPorts},
     running_member::RunningMember,
+    threads::RuntimeThreads,
     tls_files::MemberTls,
 };
 use crate::{
     api::http::log_level::SetLogLevel,
+    background::return_free_memory,
     clock::now,
     config::ServerConfig,
     listener::{call_metrics, traces::Traces},
@@ -66,17 +65,11 @@ pub struct Hooks {
     pub set_log_level: SetLogLevel,
 }
 
-/// How often a tokio worker takes a task from the global queue, where other threads wake tasks. By
-/// default it runs up to 60 local tasks first, so a client that sends very many requests would
-/// delay the responses of all others.
-const GLOBAL_QUEUE_INTERVAL: u32 = 2;
 /// Interval of the attempts to find the other members; see [`update_peers`].
 const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long active requests may take after the server is told to stop. The remaining ones get an
 /// error; the listeners allow a little more time for that.
 const REQUESTS_GRACE: Duration = Duration::from_millis(400);
-/// How long running blocking reads may take at the end.
-const RUNTIME_SHUTDOWN: Duration = Duration::from_millis(200);
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 
@@ -96,31 +89,18 @@ pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> R
     // A damaged member restarts with the flags of its first start. It must not remove the other
     // members then, because it needs them for the repair.
     config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
+    let mut threads = RuntimeThreads::default();
+    let mut start = |name| threads.start(name).map_err(ServeError::Runtime);
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let clients = runtime("client", cores)?;
-    let peers = runtime("peer", 1)?;
-    let ended = {
-        let _inside = clients.enter();
-        serve(&config, &stop, hooks, &clients, &peers)
-    };
-    clients.shutdown_timeout(RUNTIME_SHUTDOWN);
-    peers.shutdown_timeout(RUNTIME_SHUTDOWN);
+    let clients = (0..cores).map(|_| start("client")).collect::<Result<_, _>>()?;
+    let ended = serve(&config, &stop, hooks, &Runtimes { clients, peers: start("peer")?, jobs: start("jobs")? });
+    drop(threads);
     ended.map_err(|error| repair::mark_if_damaged(&config, error))
 }
 
-fn runtime(name: &str, workers: usize) -> Result<Runtime, ServeError> {
-    let mut builder = Builder::new_multi_thread();
-    builder.worker_threads(workers).thread_name(name).global_queue_interval(GLOBAL_QUEUE_INTERVAL);
-    builder.enable_all().build().map_err(ServeError::Runtime)
-}
-
-fn serve(
-    config: &ServerConfig,
-    stop: &CancellationToken,
-    hooks: Hooks,
-    clients: &Runtime,
-    peers: &Runtime,
-) -> Result<(), ServeError> {
+fn serve(config: &ServerConfig, stop: &CancellationToken, hooks: Hooks, runtimes: &Runtimes) -> Result<(), ServeError> {
+    let Runtimes { jobs, peers, .. } = runtimes;
+    let _inside = jobs.enter();
     let traces = config.tracing.as_ref().map(Traces::start).transpose()?.map(Arc::new);
     // Joining comes before the ports are bound. Members of a new cluster that start together query
     // each other. An unbound port fails such a query at once. A port that is bound but not served
@@ -129,13 +109,13 @@ fn serve(
     let mut ports = None;
     let new_member = if needs_conversion(&conversion::paths_of(config))? {
         let ports = ports.insert(BoundPorts::bind(config, &member_tls)?);
-        let Some(()) = unless_stopped(stop, clients, conversion::convert_directory(config, ports))? else { return Ok(()) };
+        let Some(()) = unless_stopped(stop, jobs, conversion::convert_directory(config, ports))? else { return Ok(()) };
         None
     } else if config.has_data() {
-        let Some(()) = unless_stopped(stop, clients, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
+        let Some(()) = unless_stopped(stop, jobs, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
         None
     } else {
-        let found = unless_stopped(stop, clients, joining::find(config));
+        let found = unless_stopped(stop, jobs, joining::find(config));
         let Some(found) = found.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
         Some(found)
     };
@@ -144,32 +124,30 @@ fn serve(
     // changes nothing.
     let ports = ports.map_or_else(|| BoundPorts::bind(config, &member_tls), Ok)?;
     if let Some(founder) = new_member.as_ref().filter(|member| member.members.len() == 1) {
-        let checked = unless_stopped(stop, clients, joining::refuse_running_cluster(config, founder.identity, &ports));
+        let checked = unless_stopped(stop, jobs, joining::refuse_running_cluster(config, founder.identity, &ports));
         let Some(()) = checked.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
     }
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
     metrics.set_features(config);
     metrics.set_settings(config);
     member_tls.report_to(&metrics);
-    let member = RunningMember::start(config, new_member, stop, &metrics, peers.handle(), &member_tls)?;
+    let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
     let server = member.server().clone();
-    clients.spawn(run_background_jobs(server.clone()).boxed());
-    for runtime in [clients, peers] {
-        runtime.spawn(memory::return_memory_of_workers().boxed());
-    }
+    jobs.spawn(run_background_jobs(server.clone()).boxed());
     if is_restart {
-        clients.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed());
+        jobs.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed());
     }
     if let Some(mode) = config.auto_compaction {
-        clients.spawn(run_auto_compaction(server.clone(), mode).boxed());
+        jobs.spawn(run_auto_compaction(server.clone(), mode).boxed());
     }
     let (opened, is_open) = watch::channel(false);
     let monitoring = Monitoring { metrics, traces, set_log_level: hooks.set_log_level };
-    let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), clients, peers);
-    clients.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready).boxed());
+    let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), runtimes);
+    jobs.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready).boxed());
 
-    clients.block_on(stop.cancelled());
-    let ended = shut_down(member, serving, clients);
+    return_free_memory();
+    jobs.block_on(stop.cancelled());
+    let ended = shut_down(member, serving, jobs);
     if let Some(traces) = monitoring.traces {
         traces.shut_down();
     }
@@ -177,22 +155,22 @@ fn serve(
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.
-fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime) -> Result<(), ServeError> {
+fn shut_down(member: RunningMember, mut serving: ServingPorts, jobs: &Handle) -> Result<(), ServeError> {
     tracing::info!("stopping");
     let began = now();
     // Watch streams end at once, so that open connections do not wait for them. Meanwhile
     // leadership is handed over.
     member.begin_stop();
-    clients.block_on(async {
+    jobs.block_on(async {
         if timeout(REQUESTS_GRACE, serving.clients_ended()).await.is_err() {
             member.end_requests();
             serving.clients_ended().await;
         }
     });
     member.end_requests();
-    clients.block_on(serving.end_peers());
+    jobs.block_on(serving.end_peers());
     if let Some(audit) = member.server().auth.audit()
-        && clients.block_on(timeout(AUDIT_SHUTDOWN, audit.flushed())).is_err()
+        && jobs.block_on(timeout(AUDIT_SHUTDOWN, audit.flushed())).is_err()
     {
         tracing::error!("the last lines of the audit log are not written");
     }
@@ -204,10 +182,10 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, clients: &Runtime
 /// Runs work that may take long. Returns `None` if `stop` is triggered first.
 fn unless_stopped<T, E: Into<ServeError>>(
     stop: &CancellationToken,
-    clients: &Runtime,
+    jobs: &Handle,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<Option<T>, ServeError> {
-    clients.block_on(async {
+    jobs.block_on(async {
         tokio::select! {
             biased;
             () = stop.cancelled() => Ok(None),

@@ -5,14 +5,12 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
 use quorate_proto::{
-    etcdserverpb::{
-        auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer, maintenance_server::MaintenanceServer,
-    },
+    etcdserverpb::{auth_server::AuthServer, cluster_server::ClusterServer, maintenance_server::MaintenanceServer},
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
 };
-use tokio::{runtime::Runtime, sync::watch, task::JoinSet};
+use tokio::{runtime::Handle, sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
@@ -33,7 +31,6 @@ use crate::{
         json_gateway::JsonGateway,
         lease::LeaseService,
         maintenance::MaintenanceService,
-        reflection::ReflectionService,
         v2::KeysApi,
         watch::WatchService,
     },
@@ -67,6 +64,15 @@ pub(crate) struct Monitoring {
     pub metrics: Arc<Metrics>,
     pub traces: Option<Arc<Traces>>,
     pub set_log_level: SetLogLevel,
+}
+
+/// Where the tasks of a member run.
+pub(crate) struct Runtimes {
+    /// The connections of clients. There is one runtime for each core.
+    pub clients: Vec<Handle>,
+    pub peers: Handle,
+    /// The listeners, and all periodic work.
+    pub jobs: Handle,
 }
 
 /// The running listeners.
@@ -151,15 +157,15 @@ impl BoundPorts {
         member: &RunningMember,
         Monitoring { metrics, traces, set_log_level }: &Monitoring,
         (ready, stop): (&watch::Receiver<bool>, &CancellationToken),
-        clients: &Runtime,
-        peers: &Runtime,
+        Runtimes { clients, peers, jobs }: &Runtimes,
     ) -> ServingPorts {
         let mut serving = ServingPorts { clients: JoinSet::new(), peers: JoinSet::new(), close_peers: CancellationToken::new() };
-        let grpc = router(config, member, clients);
+        let grpc = router(config, member, jobs);
         let facts = Arc::new(ServerHealth::new(member.server().clone(), member.watch().clone(), ready.clone()));
         let connections = ConnectionLimits::new(config, Arc::clone(&member.server().response_budget), client_memory_bytes())
-            .with_traces(config, traces.clone());
-        clients.spawn(connections.enforce_limits().boxed());
+            .with_traces(config, traces.clone())
+            .with_threads(clients);
+        jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
             gateway: None,
@@ -172,11 +178,11 @@ impl BoundPorts {
             accept::serve(listener, serves, grpc, http, metrics, connections.clone(), stop.clone())
         };
         for listener in self.metrics {
-            serving.clients.spawn_on(serve(listener, Serves::Http, &http), clients.handle());
+            serving.clients.spawn_on(serve(listener, Serves::Http, &http), jobs);
         }
         http.gateway = config.json_gateway.then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
         let keys = KeysApi::new(member.server().clone(), Arc::clone(&connections.unfinished), stop.clone());
-        clients.spawn(Arc::clone(&keys).run().boxed());
+        jobs.spawn(Arc::clone(&keys).run().boxed());
         http.keys = config.http_keys.then_some(keys);
         http.log_level = Some(LogLevelService { server: member.server().clone(), set_level: Arc::clone(set_log_level) });
         for (listener, serves) in self.clients {
@@ -189,7 +195,7 @@ impl BoundPorts {
                 }
                 service.await;
             };
-            serving.clients.spawn_on(when_ready, clients.handle());
+            serving.clients.spawn_on(when_ready, jobs);
         }
         let (inbound, ids) = member.inbound();
         let (inbound, outbox, close) = (Arc::clone(inbound), Arc::clone(member.outbox()), serving.close_peers.clone());
@@ -201,19 +207,19 @@ impl BoundPorts {
                     tracing::error!(%error, "peer listener failed");
                 }
             },
-            peers.handle(),
+            peers,
         );
         serving
     }
 }
 
-fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> GrpcRouter {
+fn router(config: &ServerConfig, member: &RunningMember, jobs: &Handle) -> GrpcRouter {
     let server = member.server().clone();
     let bytes_max = server.limits.message_bytes_max();
     let reporter = HealthReporter::new();
-    clients.block_on(reporter.set_service_status("", ServingStatus::Serving));
+    jobs.block_on(reporter.set_service_status("", ServingStatus::Serving));
     let leader_loss = {
-        let _inside = clients.enter();
+        let _inside = jobs.enter();
         let node = server.node.clone();
         LeaderLoss::watch(move || node.status().leader != 0, config.election_timeout)
     };
@@ -226,7 +232,7 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
             hub: member.watch().clone(),
             progress_interval: config.watch_progress_notify_interval,
         },
-        lease: LeaseServer::new(leases).max_decoding_message_size(bytes_max),
+        lease: leases,
         lock: LockServer::new(LockService::new(coordinator.clone())).max_decoding_message_size(bytes_max),
         election: ElectionServer::new(ElectionService::new(coordinator)).max_decoding_message_size(bytes_max),
         cluster: ClusterServer::new(ClusterService::new(server.clone(), Arc::clone(member.outbox()) as _))
@@ -235,7 +241,6 @@ fn router(config: &ServerConfig, member: &RunningMember, clients: &Runtime) -> G
         maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone())).max_decoding_message_size(bytes_max),
         storage: StorageServer::new(ExtensionsService::new(server.clone())).max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
-        reflection: ReflectionService::new(),
         leader_loss,
     }
 }

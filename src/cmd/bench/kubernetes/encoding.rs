@@ -9,7 +9,7 @@ use prost::encoding::{WireType, encode_key, encode_varint, uint64};
 pub(crate) struct Fields(Vec<u8>);
 
 pub(crate) fn fields() -> Fields {
-    Fields(Vec::new())
+    Fields(Vec::with_capacity(512))
 }
 
 impl Fields {

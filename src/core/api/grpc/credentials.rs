@@ -5,7 +5,7 @@
 //! or copied.
 //!
 //! What the listener knows about the client is [`ConnectionInfo`] and the verified certificate. KV
-//! calls get them from their body, and all others from the extensions of the request.
+//! and Lease calls get them from their body, and all others from the extensions of the request.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use tonic::{Request, Status};
 use super::error::ApiError;
 use crate::{
     background::spawn_task,
-    listener::{body::header, connection_info::ConnectionInfo, connections::ConnectionUsage},
+    listener::{body::header, call_metrics::RequestBody, connection_info::ConnectionInfo, connections::ConnectionUsage},
     security::{
         tls::PeerCertificate,
         users::{Caller, Source},
@@ -69,6 +69,11 @@ impl RequestCredentials {
     /// before the stream ends.
     pub fn of_stream(headers: &HeaderMap, extensions: &Extensions) -> Self {
         Self { connection: extensions.get().cloned(), ..Self::read(headers, extensions.get()) }
+    }
+
+    /// Like [`Self::of_stream`], for a request without extensions.
+    pub(crate) fn of_stream_body(headers: &HeaderMap, body: &RequestBody) -> Self {
+        Self { connection: Some(Arc::clone(&body.connection)), ..Self::read(headers, body.certificate()) }
     }
 
     fn read(headers: &HeaderMap, certificate: Option<&PeerCertificate>) -> Self {

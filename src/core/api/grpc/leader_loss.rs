@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{HeaderMap, Response};
+use http::Response;
 use http_body::{Body as HttpBody, Frame};
 use tokio::{
     sync::watch,
@@ -19,7 +19,7 @@ use tokio::{
 };
 use tonic::{Status, body::Body};
 
-use super::{error::ApiError, unary::GrpcBody};
+use super::{error::ApiError, framing::trailers, unary::GrpcBody};
 use crate::{background::spawn_task, clock};
 
 /// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,
@@ -91,9 +91,7 @@ impl HttpBody for LeaderBoundBody {
             return Poll::Pending;
         }
         self.inner = None;
-        let mut trailers = HeaderMap::new();
-        Status::from(ApiError::NoLeader).add_header(&mut trailers)?;
-        Poll::Ready(Some(Ok(Frame::trailers(trailers))))
+        Poll::Ready(Some(trailers(Err(ApiError::NoLeader.into())).map(Frame::trailers)))
     }
 
     fn is_end_stream(&self) -> bool {

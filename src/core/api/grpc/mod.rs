@@ -1,6 +1,7 @@
 //! What all gRPC services share.
 //!
-//! - [`router`] passes each call to its service. [`unary`] serves the calls of the KV service.
+//! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent calls
+//!   without tonic, and share [`framing`].
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
 //!   [`space_quota`] checks that a write fits.
 //! - Around the work, [`audited`] writes the audit log, [`reads`] limits the memory of responses,
@@ -12,8 +13,10 @@ pub(crate) mod audited;
 pub(crate) mod blocking;
 pub(crate) mod credentials;
 pub(crate) mod error;
+mod framing;
 pub(crate) mod leader_loss;
 pub(crate) mod reads;
 pub(crate) mod router;
 pub(crate) mod space_quota;
+pub(crate) mod streaming;
 pub(crate) mod unary;

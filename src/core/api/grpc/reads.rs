@@ -14,8 +14,9 @@ use crate::server::{ReadTurn, Reservation, ServerHandle, Stage, Unavailable};
 use quorate_state::mvcc::{RangeBudget, View};
 use quorate_storage::backend::BackendError;
 
-/// Limits for reads on a thread that serves clients. Larger reads run on a blocking thread.
-pub(crate) const INLINE_READ: RangeBudget = RangeBudget { keys_max: 512, bytes_max: 1024 * 1024 };
+/// Limits for reads on a thread that serves clients. Larger reads run on a blocking thread. A page
+/// of 500 keys fits together with its count.
+pub(crate) const INLINE_READ: RangeBudget = RangeBudget { keys_max: 1024, bytes_max: 1024 * 1024 };
 /// Attempts of a large read. The first finds that the result is large, and the second finds its
 /// size. Further ones are needed only if it has grown meanwhile.
 const READ_ATTEMPTS: usize = 5;

@@ -2,16 +2,14 @@
 
 use std::{
     convert::Infallible,
-    future::Future,
+    future::{Future, ready},
     task::{Context, Poll},
 };
 
+use futures_util::TryFutureExt;
 use http::{Request, Response};
 use quorate_proto::{
-    etcdserverpb::{
-        RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer, lease_server::LeaseServer,
-        maintenance_server::MaintenanceServer,
-    },
+    etcdserverpb::{RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer, maintenance_server::MaintenanceServer},
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
@@ -25,6 +23,7 @@ use super::{
     credentials::requires_leader,
     error::ApiError,
     leader_loss::LeaderLoss,
+    streaming::respond_with_stream,
     unary::{Decode, GrpcBody, HttpFuture, serve_unary},
 };
 use crate::{
@@ -43,7 +42,7 @@ use crate::{
         },
         lease::LeaseService,
         maintenance::MaintenanceService,
-        reflection::ReflectionService,
+        reflection::REFLECTION,
         watch::WatchService,
     },
     listener::{call_metrics::RequestBody, connection_info::add_connection, gzip::take_gzip_header},
@@ -56,7 +55,7 @@ use crate::{
 pub(crate) struct GrpcRouter {
     pub server: ServerHandle,
     pub watch: WatchService,
-    pub lease: LeaseServer<LeaseService>,
+    pub lease: LeaseService,
     pub cluster: ClusterServer<ClusterService>,
     pub auth: AuthServer<AuthService>,
     pub maintenance: MaintenanceServer<MaintenanceService>,
@@ -64,7 +63,6 @@ pub(crate) struct GrpcRouter {
     pub lock: LockServer<LockService>,
     pub election: ElectionServer<ElectionService>,
     pub health: HealthServer<HealthCheck>,
-    pub reflection: ReflectionService,
     pub leader_loss: LeaderLoss,
 }
 
@@ -90,16 +88,18 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         if path.starts_with("/etcdserverpb.KV/") && !path.ends_with("/RangeStream") {
             return call_kv(self.server.clone(), request);
         }
-        let (mut head, body) = request.into_parts();
-        add_connection(&mut head.extensions, &body.connection, body.certificate());
-        let request = Request::from_parts(head, body);
+        if !path.starts_with("/etcdserverpb.Lease/") {
+            let (mut head, body) = request.into_parts();
+            add_connection(&mut head.extensions, &body.connection, body.certificate());
+            request = Request::from_parts(head, body);
+        }
         let service =
             request.uri().path().strip_prefix('/').and_then(|path| path.split_once('/')).map_or("", |(service, _)| service);
         let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
         let answer = match service {
             "etcdserverpb.KV" => call_kv(self.server.clone(), request),
-            "etcdserverpb.Watch" => by_tonic(self.watch.clone().serve(request)),
-            "etcdserverpb.Lease" => by_tonic(self.lease.call(request)),
+            "etcdserverpb.Watch" => by_tonic(ready(Ok(self.watch.serve(request)))),
+            "etcdserverpb.Lease" => call_lease(&self.server, self.lease.clone(), request),
             "etcdserverpb.Cluster" => by_tonic(self.cluster.call(request)),
             "etcdserverpb.Auth" => by_tonic(self.auth.call(request)),
             "etcdserverpb.Maintenance" => by_tonic(self.maintenance.call(request)),
@@ -107,7 +107,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
             "v3lockpb.Lock" => by_tonic(self.lock.call(request)),
             "v3electionpb.Election" => by_tonic(self.election.call(request)),
             "grpc.health.v1.Health" => by_tonic(self.health.call(request)),
-            _ if service.starts_with("grpc.reflection.") => by_tonic(self.reflection.call(request)),
+            _ if service.starts_with("grpc.reflection.") => by_tonic(REFLECTION(request.map(Body::new))),
             _ => {
                 let status = Status::unimplemented(format!("unknown service {service}"));
                 by_tonic(async move { Ok(status.into_http()) })
@@ -137,6 +137,25 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
     }
 }
 
+/// Passes a call of the Lease service to its method.
+fn call_lease(server: &ServerHandle, leases: LeaseService, request: Request<RequestBody>) -> HttpFuture {
+    macro_rules! unary {
+        ($method:ident) => {
+            serve_unary(request, server.clone(), Decode::Flat, |_, credentials, message| async move {
+                leases.$method(&credentials, message).await
+            })
+        };
+    }
+    match request.uri().path() {
+        "/etcdserverpb.Lease/LeaseKeepAlive" => by_tonic(ready(Ok(respond_with_stream(leases.open_stream(request))))),
+        "/etcdserverpb.Lease/LeaseGrant" => unary!(grant),
+        "/etcdserverpb.Lease/LeaseRevoke" => unary!(revoke),
+        "/etcdserverpb.Lease/LeaseTimeToLive" => unary!(time_to_live),
+        "/etcdserverpb.Lease/LeaseLeases" => unary!(list),
+        _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
+    }
+}
+
 /// Whether a learner may serve the method. It serves only its own, possibly outdated data, and its
 /// status.
 ///
@@ -147,5 +166,5 @@ fn may_serve_as_learner(path: &str) -> bool {
 }
 
 fn by_tonic(answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static) -> HttpFuture {
-    Box::pin(async move { Ok(answer.await?.map(GrpcBody::Tonic)) })
+    Box::pin(answer.map_ok(|response| response.map(GrpcBody::Tonic)))
 }

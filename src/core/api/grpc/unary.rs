@@ -1,28 +1,28 @@
-//! Fast path for unary gRPC calls, used by the KV service.
+//! Fast path for unary gRPC calls, used by the services KV and Lease.
 //!
 //! tonic handles unary calls as streams: it boxes the body, buffers it and copies it. A KV request
 //! is usually a single DATA frame, which is decoded in place here. The response is one frame and
-//! the trailers. This saves a considerable part of the cost of a request. All other services use
-//! tonic.
+//! the trailers. This saves a considerable part of the cost of a request.
 
 use std::{
     convert::Infallible,
     future::Future,
-    pin::{Pin, pin},
+    pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
 };
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
-use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use bytes::{BufMut, Bytes, BytesMut};
+use http::{HeaderMap, Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use prost::Message;
 use tokio::sync::Semaphore;
-use tonic::{Code, Status, codegen::StdError};
+use tonic::{Status, codegen::StdError};
 
 use super::{
     blocking::run_blocking,
     credentials::{RequestCredentials, check_metadata},
+    framing::{PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data, prefix, response_with, trailers},
 };
 use crate::{
     api::kv::range_parts::RangeParts,
@@ -30,8 +30,6 @@ use crate::{
     server::{Reservation, ServerHandle, Stage, Unavailable},
 };
 
-/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-const PREFIX_BYTES: usize = 5;
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
 /// blocking thread. That takes much more time and memory than its size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
@@ -87,12 +85,10 @@ where
     })
 }
 
-/// Decodes a request. The text of the error is that of gRPC for Go.
+/// Decodes a request with its prefix.
 async fn decode<Q: Message + Default + 'static>(bytes: Bytes, kind: Decode) -> Result<Q, Status> {
     let is_large = kind == Decode::Txn && bytes.len() > NESTED_BYTES_MAX;
-    let decode =
-        move || Q::decode(bytes).map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")));
-    if is_large { decode_blocking(decode).await } else { decode() }
+    if is_large { Box::pin(decode_blocking(move || decode_message(bytes))).await } else { decode_message(bytes) }
 }
 
 /// Decodes a large message on a blocking thread, one at a time. So small requests do not wait, and
@@ -111,83 +107,34 @@ pub(crate) async fn decode_blocking<T: Send + 'static>(
     run_blocking(move || Ok((decode()?, turn))).await.map(|(decoded, _)| decoded)
 }
 
-/// Reads the single message of a request.
+/// Reads the single message of a request, with its prefix.
 ///
 /// # Errors
 /// `ResourceExhausted` above `bytes_max`, `Unimplemented` for a compression, and `Internal` if the
 /// message is incomplete. The texts are those of gRPC for Go.
-async fn read_bytes<B>(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Bytes, Status>
+async fn read_bytes<B>(headers: &HeaderMap, mut body: B, bytes_max: usize) -> Result<Bytes, Status>
 where
-    B: Body<Data = Bytes, Error: Into<StdError>>,
+    B: Body<Data = Bytes, Error: Into<StdError>> + Unpin,
 {
-    let mut body = pin!(body);
-    let mut first = Bytes::new();
-    let mut buffer = BytesMut::new();
-    while let Some(frame) = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
-        let frame = frame.map_err(|error| match error.into().downcast::<Status>() {
-            // This server cancelled the request.
-            Ok(status) => *status,
-            Err(_) => Status::cancelled("context canceled"),
-        })?;
-        let Ok(data) = frame.into_data() else { continue };
-        if first.is_empty() && buffer.is_empty() {
-            check_length(&data, bytes_max)?;
-            first = data;
-            continue;
-        }
-        if buffer.is_empty() {
-            buffer.put(std::mem::take(&mut first));
-        }
+    check_encoding(headers)?;
+    let (mut first, mut buffer) = (next_data(&mut body).await?.unwrap_or_default(), BytesMut::new());
+    let mut length = announced_length(&first, bytes_max)?;
+    while let Some(data) = next_data(&mut body).await? {
+        buffer.put(std::mem::take(&mut first));
         buffer.put(data);
-        check_length(&buffer, bytes_max)?;
+        length = announced_length(&buffer, bytes_max)?;
     }
-    let mut message = if buffer.is_empty() { first } else { buffer.freeze() };
-    if message.len() < PREFIX_BYTES {
-        return Err(Status::internal("EOF"));
+    let message = if buffer.is_empty() { first } else { buffer.freeze() };
+    match length {
+        Some(length) if PREFIX_BYTES + length == message.len() => Ok(message),
+        Some(_) => Err(Status::internal("unexpected EOF")),
+        None => Err(Status::internal("EOF")),
     }
-    let compressed = message.get_u8() != 0;
-    let length = message.get_u32() as usize;
-    if compressed {
-        return Err(match headers.get("grpc-encoding").and_then(|encoding| encoding.to_str().ok()) {
-            None | Some("identity") => Status::internal("grpc: compressed flag set with identity or empty encoding"),
-            Some(encoding) => {
-                Status::unimplemented(format!("grpc: Decompressor is not installed for grpc-encoding \"{encoding}\""))
-            }
-        });
-    }
-    if length != message.len() {
-        return Err(Status::internal("unexpected EOF"));
-    }
-    Ok(message)
-}
-
-/// Refuses a message by its announced length, before all of it has arrived.
-fn check_length(head: &[u8], bytes_max: usize) -> Result<(), Status> {
-    let Some(length) = head.get(1..PREFIX_BYTES) else { return Ok(()) };
-    let length = u32::from_be_bytes(length.try_into().expect("four bytes")) as usize;
-    if length > bytes_max {
-        let text = format!("grpc: received message larger than max ({length} vs. {bytes_max})");
-        return Err(Status::resource_exhausted(text));
-    }
-    Ok(())
 }
 
 /// Builds the HTTP response of a call.
 pub(crate) fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
-    let mut response = Response::new(UnaryBody::default());
-    response.headers_mut().insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-    match answer.and_then(UnaryResponse::into_body) {
-        Ok(body) => *response.body_mut() = body,
-        Err(status) => {
-            if let Err(error) = status.add_header(response.headers_mut()) {
-                // The text is not a valid header value: send at least the code.
-                tracing::debug!(%error, "an error's text can't be sent");
-                let code = HeaderValue::from(Code::Internal as i32);
-                response.headers_mut().insert("grpc-status", code);
-            }
-        }
-    }
-    response
+    response_with(answer.and_then(UnaryResponse::into_body))
 }
 
 /// A response that can be encoded into a [`UnaryBody`].
@@ -197,6 +144,15 @@ pub(crate) trait UnaryResponse: Sized {
     /// # Errors
     /// If the message is too large for gRPC.
     fn into_body(self) -> Result<UnaryBody, Status>;
+}
+
+/// A response that is always encoded into one buffer.
+pub(crate) trait PlainResponse: Message {}
+
+impl<A: PlainResponse> UnaryResponse for A {
+    fn into_body(self) -> Result<UnaryBody, Status> {
+        encode_body(&self)
+    }
 }
 
 /// A response with the memory that is reserved for it until the client has read it.
@@ -243,16 +199,6 @@ pub(crate) fn body_in_parts([before, _, behind]: [Bytes; 3], parts: RangeParts) 
     Ok(UnaryBody::in_pieces(prefix, Rest { pieces: [before, Bytes::new(), behind], parts: Some(parts) }))
 }
 
-fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
-    // The largest message that Go clients can accept.
-    let length = i32::try_from(length).map_err(|_| {
-        Status::resource_exhausted(format!("grpc: trying to send message larger than max ({length} vs. {})", i32::MAX))
-    })?;
-    let mut prefix = [0; PREFIX_BYTES];
-    prefix[1..].copy_from_slice(&length.to_be_bytes());
-    Ok(prefix)
-}
-
 /// One message, and the trailers of success. Empty if the call failed.
 #[derive(Default)]
 pub(crate) struct UnaryBody {
@@ -290,15 +236,7 @@ impl Body for UnaryBody {
             }
             next = next.or_else(|| take(last));
         }
-        if next.is_some() {
-            return Poll::Ready(next);
-        }
-        if std::mem::take(&mut self.with_trailers) {
-            let mut trailers = HeaderMap::with_capacity(1);
-            trailers.insert(const { HeaderName::from_static("grpc-status") }, HeaderValue::from_static("0"));
-            return Poll::Ready(Some(Ok(Frame::trailers(trailers))));
-        }
-        Poll::Ready(None)
+        Poll::Ready(next.or_else(|| std::mem::take(&mut self.with_trailers).then(|| trailers(Ok(())).map(Frame::trailers))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -355,14 +293,11 @@ pub(crate) type HttpFuture = Pin<Box<dyn Future<Output = Result<Response<GrpcBod
 mod tests {
     use http_body_util::{BodyExt, Full, StreamBody};
     use quorate_proto::etcdserverpb::PutRequest;
+    use tonic::Code;
 
     use super::*;
 
-    impl UnaryResponse for PutRequest {
-        fn into_body(self) -> Result<UnaryBody, Status> {
-            encode_body(&self)
-        }
-    }
+    impl PlainResponse for PutRequest {}
 
     fn framed(message: &PutRequest) -> Vec<u8> {
         let body = message.encode_to_vec();
@@ -390,7 +325,7 @@ mod tests {
                 bytes.chunks(size).map(|part| Ok::<_, Infallible>(Frame::data(Bytes::copy_from_slice(part)))).collect();
             let body = StreamBody::new(tokio_stream::iter(frames));
             let headers = HeaderMap::new();
-            assert_eq!(runtime.block_on(read_bytes(&headers, body, 4096)).unwrap(), request.encode_to_vec());
+            assert_eq!(runtime.block_on(read_bytes(&headers, body, 4096)).unwrap(), bytes);
         }
     }
 
@@ -398,7 +333,7 @@ mod tests {
     async fn a_large_message_is_decoded_on_a_thread_as_well_as_inline() {
         let request = PutRequest { key: "k".into(), value: vec![7; NESTED_BYTES_MAX].into(), ..PutRequest::default() };
         for kind in [Decode::Flat, Decode::Txn] {
-            assert_eq!(decode::<PutRequest>(request.encode_to_vec().into(), kind).await.unwrap(), request);
+            assert_eq!(decode::<PutRequest>(framed(&request).into(), kind).await.unwrap(), request);
         }
     }
 

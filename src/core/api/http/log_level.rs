@@ -16,7 +16,7 @@ use crate::{
     api::grpc::credentials::RequestCredentials,
     config::LogLevel,
     listener::{
-        body::OutgoingBody,
+        body::ByteBody,
         http::{Body, JSON, complete, failure},
     },
     server::ServerHandle,
@@ -45,7 +45,7 @@ struct LevelChange {
 impl LogLevelService {
     pub(crate) const PATH: &str = "/config/local/log";
 
-    pub(crate) async fn answer(self, request: Request<impl OutgoingBody>) -> Response<Body> {
+    pub(crate) async fn answer(self, request: Request<impl ByteBody>) -> Response<Body> {
         let (head, body) = request.into_parts();
         if head.method != Method::PUT {
             let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
@@ -67,7 +67,7 @@ impl LogLevelService {
     }
 }
 
-async fn read_level(body: impl OutgoingBody) -> Option<LogLevel> {
+async fn read_level(body: impl ByteBody) -> Option<LogLevel> {
     let body = timeout(BODY_WITHIN, Limited::new(body, BODY_BYTES_MAX).collect()).await.ok()?.ok()?;
     LogLevel::parse(&serde_json::from_slice::<LevelChange>(&body.to_bytes()).ok()?.level)
 }

@@ -21,8 +21,7 @@ use crate::{
     message_json::MessageType,
 };
 
-/// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-pub(crate) const PREFIX_BYTES: usize = 5;
+pub(crate) use crate::listener::body::PREFIX_BYTES;
 
 /// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of
 /// its JSON. The largest transaction has fewer values.

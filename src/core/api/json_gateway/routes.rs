@@ -78,7 +78,8 @@ impl Route {
             };
             PATHS.iter().map(|(path, service, method)| (*path, route(service, method))).collect()
         });
-        ROUTES.get(strip_version(path)?)
+        // Other paths, such as that of the metrics, must not load the descriptors into memory.
+        strip_version(path).and_then(|path| ROUTES.get(path))
     }
 }
 

@@ -12,7 +12,7 @@ use prost::{
 use quorate_proto::etcdserverpb::{CompactionResponse, ResponseHeader};
 use tonic::Status;
 
-use crate::api::grpc::unary::{UnaryBody, UnaryResponse, body_from_pieces, encode_body};
+use crate::api::grpc::unary::{PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body};
 use quorate_state::{
     apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
     mvcc::{KVS_FIELD, KvList},
@@ -177,29 +177,10 @@ impl UnaryResponse for RangeResponse {
     }
 }
 
-impl UnaryResponse for PutResponse {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
-    }
-}
-
-impl UnaryResponse for DeleteRangeResponse {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
-    }
-}
-
-impl UnaryResponse for TxnResponse {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
-    }
-}
-
-impl UnaryResponse for CompactionResponse {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
-    }
-}
+impl PlainResponse for PutResponse {}
+impl PlainResponse for DeleteRangeResponse {}
+impl PlainResponse for TxnResponse {}
+impl PlainResponse for CompactionResponse {}
 
 #[cfg(test)]
 mod tests {

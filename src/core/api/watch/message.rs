@@ -5,7 +5,10 @@ use bytes::BufMut;
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::watch::{Delivery, Notice, fragments};
+use crate::{
+    api::grpc::streaming::StreamMessage,
+    watch::{Delivery, Notice, fragments},
+};
 
 // Tags of `etcdserverpb.WatchResponse` and of its header.
 const HEADER: u8 = 1 << 3 | 2;
@@ -110,6 +113,16 @@ impl WatchMessage {
                 out.put_slice(part);
             }
         }
+    }
+}
+
+impl StreamMessage for WatchMessage {
+    fn bytes(&self) -> usize {
+        self.encoded_len()
+    }
+
+    fn append_to(&self, out: &mut Vec<u8>) {
+        self.write(out);
     }
 }
 

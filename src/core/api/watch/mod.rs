@@ -11,7 +11,6 @@
 //!
 //! The service is written by hand, not generated, because its responses are already encoded.
 
-mod codec;
 pub(crate) mod message;
 mod responses;
 mod service;

@@ -1,31 +1,25 @@
 //! Opens watch streams and serves the requests on them: create, cancel and progress.
 
-use std::{
-    convert::Infallible,
-    future::{Ready, ready},
-    time::Duration,
-};
+use std::time::Duration;
 
 use bytes::Bytes;
+use http::{Request, Response};
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
 };
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
-use tonic::{
-    Code, Request, Response, Status, Streaming,
-    body::Body,
-    codegen::StdError,
-    server::{Grpc, StreamingService},
-};
+use tonic::{Code, Status, body::Body};
 
-use super::{codec::WatchCodec, message::WatchMessage, responses::ResponseStream};
+use super::responses::ResponseStream;
 use crate::{
     api::grpc::{
         credentials::{RequestCredentials, requires_leader},
         error::ApiError,
+        streaming::{Requests, respond_with_stream},
     },
     background::spawn_task,
     clock,
+    listener::body::ByteBody,
     server::{
         ServerHandle,
         watch::watch_loop::{WatchHandle, WatchRequests},
@@ -45,34 +39,25 @@ pub(crate) struct WatchService {
 
 impl WatchService {
     /// Serves one call.
-    pub(crate) async fn serve<B>(self, request: http::Request<B>) -> Result<http::Response<Body>, Infallible>
-    where
-        B: http_body::Body<Error: Into<StdError> + Send> + Send + 'static,
-    {
-        if request.uri().path() != "/etcdserverpb.Watch/Watch" {
-            return Ok(Status::unimplemented("").into_http());
-        }
-        let mut grpc = Grpc::new(WatchCodec).max_decoding_message_size(self.server.limits.message_bytes_max());
-        Ok(grpc.streaming(self, request).await)
+    pub(crate) fn serve(&self, request: Request<impl ByteBody>) -> Response<Body> {
+        respond_with_stream(self.open(request))
     }
-}
-
-impl StreamingService<WatchRequest> for WatchService {
-    type Response = WatchMessage;
-    type ResponseStream = ResponseStream;
-    type Future = Ready<Result<Response<ResponseStream>, Status>>;
 
     /// Opens a stream in the hub, and starts the task for its requests.
-    fn call(&mut self, request: Request<Streaming<WatchRequest>>) -> Self::Future {
-        let (metadata, extensions, incoming) = request.into_parts();
-        if requires_leader(metadata.as_ref()) && self.server.node.status().leader == 0 {
-            return ready(Err(ApiError::NoLeader.into()));
+    fn open(&self, request: Request<impl ByteBody>) -> Result<ResponseStream, Status> {
+        let (head, body) = request.into_parts();
+        if head.uri.path() != "/etcdserverpb.Watch/Watch" {
+            return Err(Status::unimplemented(""));
         }
-        let credentials = RequestCredentials::of_stream(metadata.as_ref(), &extensions);
+        let incoming = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
+        if requires_leader(&head.headers) && self.server.node.status().leader == 0 {
+            return Err(ApiError::NoLeader.into());
+        }
+        let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
         let usage = credentials.usage().cloned();
         let (hub, responses) = self.hub.open_stream();
         let task = spawn_task(serve_requests(self.server.clone(), credentials, incoming, hub, self.progress_interval));
-        ready(Ok(Response::new(ResponseStream::new(self.server.clone(), responses, task.abort_handle(), usage))))
+        Ok(ResponseStream::new(self.server.clone(), responses, task.abort_handle(), usage))
     }
 }
 
@@ -81,7 +66,7 @@ impl StreamingService<WatchRequest> for WatchService {
 async fn serve_requests(
     server: ServerHandle,
     credentials: RequestCredentials,
-    mut incoming: Streaming<WatchRequest>,
+    mut incoming: Requests<impl ByteBody>,
     hub: WatchRequests,
     progress_interval: Duration,
 ) {
@@ -89,7 +74,7 @@ async fn serve_requests(
     let (mut client_sends, mut wants_progress) = (true, false);
     loop {
         let message = tokio::select! {
-            message = incoming.message(), if client_sends => message,
+            message = incoming.next(), if client_sends => message,
             _ = progress.tick() => {
                 if wants_progress {
                     hub.tick().await;
@@ -151,12 +136,9 @@ pub fn spec(create: WatchCreateRequest) -> WatchSpec {
         no_put: create.filters.contains(&(FilterType::Noput as i32)),
         no_delete: create.filters.contains(&(FilterType::Nodelete as i32)),
     };
-    // Copy the keys: they are slices of the request, which would otherwise stay in memory as long
-    // as the watcher.
-    let copy = |bytes: Bytes| Bytes::copy_from_slice(&bytes);
     WatchSpec {
-        key: copy(create.key),
-        range_end: copy(create.range_end),
+        key: create.key,
+        range_end: create.range_end,
         start_revision: create.start_revision,
         watch_id: create.watch_id,
         prev_kv: create.prev_kv,

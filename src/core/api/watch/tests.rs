@@ -89,7 +89,7 @@ async fn serve(listener: TcpListener, service: WatchService) {
     loop {
         let (connection, _) = listener.accept().await.unwrap();
         let service = service.clone();
-        let service = service_fn(move |request| service.clone().serve(request));
+        let service = service_fn(move |request| std::future::ready(Ok::<_, Status>(service.serve(request))));
         tokio::spawn(async move {
             let http2 = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
             // The client may disconnect at any time.

@@ -47,6 +47,14 @@ impl Socket {
         }
     }
 
+    /// Makes the current runtime wait for this socket, instead of the one that accepted it.
+    pub(crate) fn into_this_runtime(self) -> io::Result<Self> {
+        match self {
+            Self::Tcp(stream) => TcpStream::from_std(stream.into_std()?).map(Self::Tcp),
+            Self::Unix(stream) => UnixStream::from_std(stream.into_std()?).map(Self::Unix),
+        }
+    }
+
     /// Turns off Nagle's algorithm, so that small messages are sent at once.
     pub fn set_nodelay(&self) -> io::Result<()> {
         match self {

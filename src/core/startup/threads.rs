@@ -1,0 +1,71 @@
+//! Threads that each run a separate tokio runtime: for clients, for other members, and for periodic jobs.
+//!
+//! A connection stays on its thread. So threads share neither a queue of tasks nor timers, and a
+//! request wakes no second thread to look for work.
+
+use std::{
+    io,
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use tokio::{
+    runtime::{Builder, Handle},
+    time::timeout,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::background::{IS_FLOODED, RETURN_INTERVAL, return_free_memory};
+
+/// How often a runtime takes a task that another thread has woken. By default it runs 30 local tasks
+/// first, so clients that send very many requests would delay the responses of all others.
+const GLOBAL_QUEUE_INTERVAL: u32 = 2;
+/// How long running blocking reads may take at the end.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
+const FLOOD_PAUSE: Duration = Duration::from_millis(3);
+
+/// The threads of a member. Dropping this cancels their tasks, and waits for them.
+#[derive(Default)]
+pub(super) struct RuntimeThreads {
+    threads: Vec<JoinHandle<()>>,
+    stop: CancellationToken,
+}
+
+impl RuntimeThreads {
+    /// Starts a thread, and returns its runtime.
+    pub(super) fn start(&mut self, name: &str) -> io::Result<Handle> {
+        let runtime = Builder::new_current_thread()
+            .thread_name(name)
+            .global_queue_interval(GLOBAL_QUEUE_INTERVAL)
+            .on_thread_park(pause_in_flood)
+            .enable_all()
+            .build()?;
+        let (handle, stop) = (runtime.handle().clone(), self.stop.clone());
+        self.threads.push(thread::Builder::new().name(name.into()).spawn(move || {
+            runtime.block_on(async {
+                while timeout(RETURN_INTERVAL, stop.cancelled()).await.is_err() {
+                    return_free_memory();
+                }
+            });
+            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+        })?);
+        Ok(handle)
+    }
+}
+
+impl Drop for RuntimeThreads {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        // The panic of a thread is already in the log.
+        self.threads.drain(..).for_each(|thread| drop(thread.join()));
+    }
+}
+
+/// Lets the requests of a flood gather in the sockets. If each one woke this thread, the refusals would
+/// take a sixth of a core from the writes that succeed.
+#[expect(clippy::disallowed_methods, reason = "sockets must not wake the thread; the simulator does not run this")]
+fn pause_in_flood() {
+    if IS_FLOODED.take() {
+        thread::sleep(FLOOD_PAUSE);
+    }
+}
