@@ -22,7 +22,7 @@ use std::{
 
 use zstd::{
     bulk,
-    zstd_safe::{CParameter, DCtx, DDict, find_frame_compressed_size, zstd_sys},
+    zstd_safe::{CParameter, DCtx, DDict, find_frame_compressed_size},
 };
 
 use super::{BackendError, Batch, DurableRead, Result, Table};
@@ -196,39 +196,11 @@ impl Compressor {
         let joined = test.concat();
         bulk::compress(&joined, LEVEL).ok().filter(|packed| packed.len() < joined.len() / 10 * 9)?;
         self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
-        let mut trained = Encoder::new(number, train_dictionary(training)?).ok()?;
+        // Training fails on samples from which nothing can be learned.
+        let mut trained = Encoder::new(number, zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?).ok()?;
         let before = self.newest.as_mut().map_or(joined.len(), |newest| newest.stored_bytes(test));
         (trained.stored_bytes(test) < before / 10 * 9).then_some(trained)
     }
-}
-
-/// Returns a dictionary for records like these samples, or `None` if nothing can be learned from them.
-///
-/// zstd's default would try five lengths of segments with large tables, and stall the flush meanwhile.
-fn train_dictionary(samples: &[Vec<u8>]) -> Option<Vec<u8>> {
-    let sizes: Vec<_> = samples.iter().map(Vec::len).collect();
-    let count = u32::try_from(sizes.len()).ok().filter(|_| sizes.len() >= SAMPLES_MIN)?;
-    let (joined, mut dictionary) = (samples.concat(), vec![0_u8; DICTIONARY_BYTES]);
-    // Segments of `k` bytes are rated by their strings of `d` bytes, which are counted in 2^`f` slots.
-    let parameters = zstd_sys::ZDICT_fastCover_params_t {
-        k: 2000,
-        d: 8,
-        f: 17,
-        steps: 0,
-        nbThreads: 0,
-        splitPoint: 0.0,
-        accel: 2,
-        shrinkDict: 0,
-        shrinkDictMaxRegression: 0,
-        zParams: zstd_sys::ZDICT_params_t { compressionLevel: LEVEL, notificationLevel: 0, dictID: 0 },
-    };
-    let (out, joined) = (dictionary.as_mut_ptr().cast(), joined.as_ptr().cast());
-    // SAFETY: `out` has this many bytes, and `joined` has the sum of the `count` sizes.
-    #[expect(unsafe_code, reason = "the crate has no safe interface to the parameters")]
-    let length =
-        unsafe { zstd_sys::ZDICT_trainFromBuffer_fastCover(out, DICTIONARY_BYTES, joined, sizes.as_ptr(), count, parameters) };
-    // An error is a number near the maximum.
-    dictionary.get(..length).map(<[u8]>::to_vec)
 }
 
 /// Compression must save a third. Less does not justify slower reads.
@@ -302,7 +274,7 @@ impl SpreadSamples {
 
     fn train(self) -> Result<Encoder> {
         let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
-        let trained = train_dictionary(&samples);
+        let trained = (samples.len() >= SAMPLES_MIN).then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()).flatten();
         // If nothing can be learned, large records must still be compressed, or the copy would be
         // many times as large as its source.
         Encoder::new(self.number, trained.unwrap_or_else(|| BLANK_DICTIONARY.to_vec()))
