@@ -246,7 +246,7 @@ impl Node {
     /// Returns [`ProposeError::ChangePending`] on a leader whose previous change is not applied
     /// yet.
     pub fn propose_change(&mut self, change: MembershipChange, context: Bytes) -> Result<(), ProposeError> {
-        if self.raw.raft.state == StateRole::Leader && self.raw.raft.has_pending_conf() {
+        if self.has_pending_change() {
             return Err(ProposeError::ChangePending);
         }
         let mut entry = Entry::default();
@@ -254,6 +254,11 @@ impl Node {
         entry.data = conf_change::encode(change);
         entry.context = context;
         self.propose_entries(vec![entry])
+    }
+
+    /// Whether this member leads, and its log may have a membership change that is not applied yet.
+    pub fn has_pending_change(&self) -> bool {
+        self.raw.raft.state == StateRole::Leader && self.raw.raft.has_pending_conf()
     }
 
     fn propose_entries(&mut self, entries: Vec<Entry>) -> Result<(), ProposeError> {

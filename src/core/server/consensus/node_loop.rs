@@ -497,7 +497,10 @@ impl NodeLoop {
                 self.leadership_changed(leadership);
             }
             if !send.is_empty() {
-                self.commit_notices.delay(&mut send, self.wiring.clock.now());
+                // A member must learn of its removal before the link to it is closed.
+                if !self.node.has_pending_change() {
+                    self.commit_notices.delay(&mut send, self.wiring.clock.now());
+                }
                 self.wiring.transport.send(send);
             }
             self.send_to_apply(committed);

@@ -35,7 +35,7 @@ use quorate_state::{
     auth::Author,
 };
 use quorate_storage::wal::EngineLog;
-use quorate_testing::MemoryLog;
+use quorate_testing::{MemoryLog, SimulatedClock};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -493,7 +493,7 @@ impl Stepped {
                 let log = Arc::clone(&log);
                 Box::new(move |persisted| Ok(Box::new(ImmediateWriter { log: Arc::clone(&log), persisted })))
             },
-            clock: Clock::System,
+            clock: Clock::Custom(Arc::new(SimulatedClock::new(Instant::now(), crate::clock::unix_millis()))),
         };
         let mut options = LoopOptions { tick: Duration::from_secs(3600), ..options(1) };
         options.node.election_ticks = 10;
@@ -542,6 +542,23 @@ impl Stepped {
     fn acknowledge(&mut self, index: u64) {
         self.receive(wire::Message { r#type: APPEND_RESPONSE, term: 2, index, ..Default::default() });
     }
+}
+
+#[test]
+fn commit_of_a_write_may_wait_but_not_that_of_a_removal() {
+    let mut voter = Stepped::new();
+    let announced_after = |voter: &mut Stepped, index| {
+        voter.settle();
+        voter.acknowledge(index);
+        voter.sent.0.lock().last().unwrap().commit
+    };
+    voter.lead();
+    for index in [4, 5] {
+        voter.handle.queue_proposal(index, "put".into()).unwrap();
+        assert_eq!(announced_after(&mut voter, index), 4);
+    }
+    voter.handle.queue_change(6, MembershipChange::Remove(2), Bytes::new()).unwrap();
+    assert_eq!(announced_after(&mut voter, 6), 6);
 }
 
 /// Regression: one of two voters was removed after it had shown entries that follow the removal.
