@@ -4,7 +4,7 @@
 
 use std::{
     io::{Read, Write},
-    pin::Pin,
+    pin::{Pin, pin},
     sync::{Arc, LazyLock},
     task::{Context, Poll, ready},
 };
@@ -16,6 +16,7 @@ use http::{
     header::{ACCEPT_ENCODING, CONTENT_ENCODING},
 };
 use http_body::{Body, Frame};
+use tokio::task::yield_now;
 use tonic::Status;
 
 use super::{
@@ -28,6 +29,8 @@ use super::{
 static GROWTH: LazyLock<Arc<UnfinishedRequests>> = LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
+/// Other connections of the thread run after this many decompressed bytes. A message counts as at least a 32nd of them.
+const BYTES_PER_TURN: usize = 256 * 1024;
 
 /// Compresses a page if the request prefers that, and notes it in the headers of the response.
 pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) -> Bytes {
@@ -56,6 +59,7 @@ pub struct Decompressed<B> {
     /// The largest growth of a message so far, and its entry in [`GROWTH`].
     growth: usize,
     charged: Option<UnfinishedRequest>,
+    bytes_in_turn: usize,
 }
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
@@ -65,7 +69,7 @@ pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
 
 impl<B> Decompressed<B> {
     pub fn new(body: B, bytes_max: usize) -> Self {
-        Self { body, buffer: BytesMut::new(), bytes_max, growth: 0, charged: None }
+        Self { body, buffer: BytesMut::new(), bytes_max, growth: 0, charged: None, bytes_in_turn: 0 }
     }
 
     /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for Go.
@@ -105,10 +109,12 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         loop {
-            // Many small messages may take long, so other tasks run in between.
-            let turn = ready!(tokio::task::coop::poll_proceed(cx));
+            if self.bytes_in_turn >= BYTES_PER_TURN && !self.buffer.is_empty() {
+                self.bytes_in_turn = 0;
+                ready!(pin!(yield_now()).poll(cx));
+            }
             if let Some(message) = self.take_message()? {
-                turn.made_progress();
+                self.bytes_in_turn += message.len().max(BYTES_PER_TURN / 32);
                 return Poll::Ready(Some(Ok(Frame::data(message))));
             }
             let growth = self.growth;
@@ -130,16 +136,26 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
 #[cfg(test)]
 mod tests {
     use futures_util::{FutureExt, StreamExt, stream};
-    use http_body_util::{BodyExt, StreamBody};
+    use http_body_util::{BodyExt, Full, StreamBody};
 
     use super::*;
 
+    fn compressed_zeros(bytes: usize) -> Bytes {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(&vec![0; bytes]).unwrap();
+        let packed = encoder.finish().unwrap();
+        [&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat().into()
+    }
+
+    #[tokio::test]
+    async fn other_tasks_run_between_large_messages() {
+        let mut call = Decompressed::new(Full::<Bytes>::from(compressed_zeros(BYTES_PER_TURN).repeat(2)), BYTES_PER_TURN);
+        assert_eq!([(); 3].map(|()| call.frame().now_or_never().is_some()), [true, false, true]);
+    }
+
     #[tokio::test]
     async fn open_calls_share_a_limit_for_decompressed_bytes() {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(&vec![0; 16 << 20]).unwrap();
-        let packed = encoder.finish().unwrap();
-        let message = Bytes::from([&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat());
+        let message = compressed_zeros(16 << 20);
         let mut calls = Vec::new();
         for _ in 0..9 {
             let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))]).chain(stream::pending());

@@ -20,6 +20,8 @@ use crate::background::{IS_FLOODED, RETURN_INTERVAL, return_free_memory};
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local tasks
 /// first, so clients that send very many requests would delay the responses of all others.
 const GLOBAL_QUEUE_INTERVAL: u32 = 2;
+/// A busy runtime checks its sockets after this many tasks. With the default of 61, a request could wait that many turns.
+const EVENT_INTERVAL: u32 = 16;
 /// How long running blocking reads may take at the end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 const FLOOD_PAUSE: Duration = Duration::from_millis(3);
@@ -38,6 +40,7 @@ impl RuntimeThreads {
             .thread_name(name)
             .global_queue_interval(GLOBAL_QUEUE_INTERVAL)
             .on_thread_park(pause_in_flood)
+            .event_interval(EVENT_INTERVAL)
             .enable_all()
             .build()?;
         let (handle, stop) = (runtime.handle().clone(), self.stop.clone());

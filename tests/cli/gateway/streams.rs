@@ -42,7 +42,7 @@ async fn each_watch_response_is_a_chunk_of_its_own() {
     let watch = json!({"create_request": {"key": "YQ=="}}).to_string();
     let mut events = send(&endpoint, post("/v3/watch", &[], watch)).await;
     assert_eq!(next_line(&mut events).await.unwrap()["result"]["created"], true);
-    for value in ["MQ==", "Mg=="] {
+    for value in ["MQ==", &BASE64_STANDARD.encode([7; 100_000]), "Mg=="] {
         assert_eq!(call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ==", "value": value})).await.0, 200);
         assert_eq!(next_line(&mut events).await.unwrap()["result"]["events"][0]["kv"]["value"], value);
     }

@@ -18,7 +18,7 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
 use tokio::{net::TcpStream, time::timeout};
 
-use crate::common::{Cluster, DEADLINE, put, range_all, wait_until};
+use crate::common::{Cluster, DEADLINE, http::get, put, range_all, wait_until};
 
 const MIB: u64 = 1 << 20;
 /// Memory that the server may need for other purposes, also in a debug build.
@@ -266,4 +266,18 @@ async fn burst_of_lease_renewals_is_answered_completely() {
     };
     let (bytes, one) = timeout(DEADLINE, answered).await.expect("all responses arrive in time");
     assert_eq!(bytes, RENEWALS * one);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leases_are_renewed_while_their_responses_cannot_be_sent() {
+    let cluster = Cluster::start(1, &[]).await;
+    let member = &cluster.members[0];
+    cluster.clients().await.lease.lease_grant(LeaseGrantRequest { ttl: 600, id: 7 }).await.unwrap();
+    let connection = connection(&member.endpoint(), 0).await;
+    let (_response, mut requests) = call_service(&connection, "Lease", "LeaseKeepAlive").await;
+    for sent in 1..=5 {
+        requests.send_data(framed(&LeaseKeepAliveRequest { id: 7 }), false).unwrap();
+        let renewed = format!("etcd_debugging_lease_renewed_total {sent}");
+        wait_until(&renewed, async || get(&member.endpoint(), "/metrics").await.1.to_string().contains(&renewed)).await;
+    }
 }

@@ -143,6 +143,7 @@ impl JsonGateway {
             kind: route.method.response.clone(),
             request_error: Some(request_error),
             incomplete: None,
+            large_line: None,
             deadline,
         };
         let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {

@@ -9,18 +9,24 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::{FutureExt, future::BoxFuture};
 use http_body::{Body as HttpBody, Frame};
-use tokio::{sync::oneshot, time::Sleep};
+use tokio::{
+    sync::{Semaphore, oneshot},
+    task::JoinSet,
+    time::Sleep,
+};
 use tonic::Status;
 
 use super::{
     errors::{stream_error_line, undecodable},
+    large_responses::PIECE_BYTES,
     metadata,
     requests::{self, JsonMessages},
     responses::GrpcMessages,
 };
 use crate::{
-    api::grpc::unary::GrpcBody,
+    api::grpc::{blocking::run_blocking, unary::GrpcBody},
     listener::{body::BoxError, call_metrics::ResponseBody},
     message_json::{MessageType, Style},
 };
@@ -73,6 +79,7 @@ pub(super) struct Lines {
     pub incomplete: Option<Status>,
     /// The end of the time that the client has set.
     pub deadline: Option<Pin<Box<Sleep>>>,
+    pub large_line: Option<BoxFuture<'static, Result<Bytes, Status>>>,
 }
 
 impl Lines {
@@ -80,29 +87,57 @@ impl Lines {
         if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready()) {
             return Poll::Ready(Some(Err(metadata::deadline_exceeded())));
         }
-        if let Some(receiver) = &mut self.request_error
-            && let Poll::Ready(error) = Pin::new(receiver).poll(cx)
-        {
+        self.check_requests(cx)?;
+        loop {
+            if let Some(line) = &mut self.large_line {
+                let line = ready!(line.poll_unpin(cx));
+                self.large_line = None;
+                return Poll::Ready(Some(line));
+            }
+            match ready!(self.responses.poll_next(cx)?) {
+                Some(message) if message.len() <= PIECE_BYTES => return Poll::Ready(Some(line(&self.kind, message))),
+                Some(message) => self.large_line = Some(large_line(self.kind.clone(), message).boxed()),
+                // The call may have read its requests only now.
+                None => return Poll::Ready(self.check_requests(cx).err().or_else(|| self.incomplete.take()).map(Err)),
+            }
+        }
+    }
+
+    /// Fails if a request was malformed.
+    fn check_requests(&mut self, cx: &mut Context<'_>) -> Result<(), Status> {
+        if let Some(Poll::Ready(error)) = self.request_error.as_mut().map(|receiver| receiver.poll_unpin(cx)) {
             self.request_error = None;
             match error {
-                Ok(RequestError::Malformed(status)) => return Poll::Ready(Some(Err(status))),
+                Ok(RequestError::Malformed(status)) => return Err(status),
                 Ok(RequestError::Incomplete(status)) => self.incomplete = Some(status),
                 // All requests have been read.
                 Err(_) => {}
             }
         }
-        let message = ready!(self.responses.poll_next(cx)?);
-        let line = message.map(|message| self.line(message)).or_else(|| self.incomplete.take().map(Err));
-        Poll::Ready(line)
+        Ok(())
     }
+}
 
-    fn line(&self, message: Bytes) -> Result<Bytes, Status> {
-        let json = self.kind.decode(message, Style::Gateway).map_err(undecodable)?;
-        let mut line = b"{\"result\":".to_vec();
-        serde_json::to_writer(&mut line, &json).map_err(undecodable)?;
-        line.extend_from_slice(b"}\n");
-        Ok(line.into())
-    }
+fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
+    let json = kind.decode(message, Style::Gateway).map_err(undecodable)?;
+    let mut line = b"{\"result\":".to_vec();
+    serde_json::to_writer(&mut line, &json).map_err(undecodable)?;
+    line.extend_from_slice(b"}\n");
+    Ok(line.into())
+}
+
+/// Converts a message on a blocking thread, so that other connections do not wait. Two are converted at a time.
+///
+/// The task has its turn even if the client stops reading meanwhile.
+async fn large_line(kind: MessageType, message: Bytes) -> Result<Bytes, Status> {
+    static TURNS: Semaphore = Semaphore::const_new(2);
+    // Dropping the set cancels the task.
+    let mut task = JoinSet::new();
+    task.spawn(async move {
+        let turn = TURNS.acquire().await.expect("the semaphore is never closed");
+        run_blocking(move || line(&kind, message).inspect(|_| drop(turn))).await
+    });
+    task.join_next().await.expect("there is a task").map_err(undecodable)?
 }
 
 /// The body of a stream: the first line, which has already arrived, and the rest.
