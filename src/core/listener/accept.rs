@@ -53,6 +53,7 @@ use super::{
 };
 use crate::{
     http_limits::{h2_server, http1_server},
+    peer::is_connection_error,
     security::{
         tls::{ServerTls, Socket, Stream, accept::HandshakeError},
         users::Source,
@@ -234,11 +235,6 @@ fn remove_ended(connections: &mut JoinSet<()>) {
             tracing::error!(%error, "serving a connection ended in a panic");
         }
     }
-}
-
-fn is_connection_error(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
 }
 
 /// Handles the requests of a connection until it is closed.

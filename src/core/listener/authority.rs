@@ -21,7 +21,7 @@ use h2::{
     frame::{DEFAULT_MAX_FRAME_SIZE, Frame, HEADER_LEN, Headers, Kind, Pseudo},
 };
 use http::{Method, Uri, uri::Authority};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, Join, ReadBuf, join};
 
 use crate::http_limits::HEADER_BYTES_MAX;
 
@@ -74,7 +74,7 @@ struct Rewriter {
     /// The frames of the headers that are being received.
     block: BytesMut,
     /// Created for the first headers, so that a connection without requests needs no buffers.
-    codec: Option<Codec<Buffers, Bytes>>,
+    codec: Option<Codec<Join<Unread, Vec<u8>>, Bytes>>,
     /// Whether headers were changed, so that the server's table differs from the client's.
     is_needed: bool,
 }
@@ -108,12 +108,12 @@ impl Rewriter {
     /// number of these frames.
     fn add_to_block(&mut self, frame: &[u8], output: &mut BytesMut) -> io::Result<bool> {
         let codec = self.codec.get_or_insert_with(|| {
-            let mut codec = Codec::new(Buffers::default());
+            let mut codec = Codec::new(join(Unread::default(), Vec::new()));
             codec.set_max_recv_header_list_size(HEADER_BYTES_MAX as usize);
             codec
         });
         self.block.extend_from_slice(frame);
-        codec.get_mut().input.extend_from_slice(frame);
+        codec.get_mut().reader_mut().0.extend_from_slice(frame);
         // The codec works on memory, so nothing needs to wake it.
         let cx = &mut Context::from_waker(Waker::noop());
         let headers = match codec.poll_next_unpin(cx) {
@@ -136,7 +136,7 @@ impl Rewriter {
         }
         codec.buffer(headers.into()).map_err(io::Error::other)?;
         assert!(codec.flush(cx)?.is_ready(), "memory takes every write");
-        output.extend_from_slice(&codec.get_mut().output.split());
+        output.extend_from_slice(codec.get_mut().writer_mut().drain(..).as_slice());
         self.block.clear();
         Ok(true)
     }
@@ -161,34 +161,16 @@ fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
     }
 }
 
-/// What the codec reads and writes, in place of a connection.
+/// The bytes that the codec has not read yet. It reads and writes memory, in place of a connection.
 #[derive(Default)]
-struct Buffers {
-    input: BytesMut,
-    output: BytesMut,
-}
+struct Unread(BytesMut);
 
-impl AsyncRead for Buffers {
+impl AsyncRead for Unread {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if self.input.is_empty() {
+        if self.0.is_empty() {
             return Poll::Pending;
         }
-        take(&mut self.input, buffer);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Buffers {
-    fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        self.output.extend_from_slice(data);
-        Poll::Ready(Ok(data.len()))
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        take(&mut self.0, buffer);
         Poll::Ready(Ok(()))
     }
 }
@@ -224,7 +206,7 @@ mod tests {
     /// Returns what the server gets if the bytes arrive in two parts.
     fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
         let (mut read, parts) = (Vec::new(), AsyncReadExt::chain(&bytes[..split], &bytes[split..]));
-        let (_, mut stream) = ClientStream::open(tokio::io::join(parts, tokio::io::sink())).now_or_never().unwrap()?;
+        let (_, mut stream) = ClientStream::open(join(parts, tokio::io::sink())).now_or_never().unwrap()?;
         // The stream pauses after some reads, to let other tasks run.
         std::iter::repeat_with(|| stream.read_to_end(&mut read).now_or_never()).flatten().next().unwrap().map(|_| read)
     }
@@ -242,7 +224,7 @@ mod tests {
             let bytes = connection(authority);
             for split in 0..bytes.len() {
                 let input = received(&bytes, split).unwrap()[PREFACE.len()..].into();
-                let mut codec = Codec::<_, Bytes>::new(Buffers { input, ..Buffers::default() });
+                let mut codec = Codec::<_, Bytes>::new(join(Unread(input), Vec::new()));
                 let frames = std::iter::from_fn(|| codec.next().now_or_never()).map(|frame| match frame.unwrap().unwrap() {
                     Frame::Headers(headers) => {
                         format!("{} {}", headers.is_end_stream(), &*headers.into_parts().0.authority.unwrap())

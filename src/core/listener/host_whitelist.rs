@@ -5,12 +5,9 @@
 //! those requests, so a list of allowed names stops them. HTTPS needs no list: the certificate
 //! would not match.
 
-use bytes::Bytes;
-use http::{
-    HeaderValue, Request, Response, StatusCode,
-    header::{CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS},
-};
-use http_body_util::Full;
+use http::{Request, Response, StatusCode, header::HOST};
+
+use super::http::{Body, failure};
 
 /// The allowed names. If empty, all are allowed.
 pub(crate) struct HostWhitelist(Vec<String>);
@@ -21,7 +18,7 @@ impl HostWhitelist {
     }
 
     /// Returns an error response if the request's host name is not allowed.
-    pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
+    pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
         if self.0.is_empty() {
             return None;
         }
@@ -32,13 +29,9 @@ impl HostWhitelist {
         let text = format!(
             "This request was sent to the host name {name:?}, which is not among those allowed for plain HTTP.\n\
              Use HTTPS, or allow the name: --host-whitelist={name}\n\
-             (Without this check web pages could reach the server by DNS rebinding, CVE-2018-5702.)\n"
+             (Without this check web pages could reach the server by DNS rebinding, CVE-2018-5702.)"
         );
-        let mut response = Response::new(Full::new(text.into()));
-        *response.status_mut() = StatusCode::MISDIRECTED_REQUEST;
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-        response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-        Some(response)
+        Some(failure(StatusCode::MISDIRECTED_REQUEST, &text))
     }
 }
 

@@ -132,10 +132,9 @@ impl HttpService {
             let page = encode_page(self.metrics.render(), request.headers(), response.headers_mut());
             return response.map(|_| Either::Left(Full::new(page)));
         }
-        let known = ["/version", "/health", "/debug/vars"].contains(&path)
-            || checks_of(path, "/livez", Check::LIVE).is_some()
-            || checks_of(path, "/readyz", Check::READY).is_some();
-        if !known {
+        let probes = [("livez", Check::LIVE), ("readyz", Check::READY)];
+        let probe = probes.into_iter().find_map(|(kind, all)| Some((kind, checks_of(path.strip_prefix('/')?, kind, all)?)));
+        if probe.is_none() && !["/version", "/health", "/debug/vars"].contains(&path) {
             return failure(StatusCode::NOT_FOUND, "404 page not found");
         }
         if method != Method::GET {
@@ -144,18 +143,11 @@ impl HttpService {
             return response;
         }
         match path {
-            "/version" => complete(StatusCode::OK, JSON, self.version()),
+            _ if let Some((kind, checks)) = probe => self.run_checks(kind, checks, query).await,
+            "/version" => complete(StatusCode::OK, JSON, version_page(self.facts.cluster_version().as_deref())),
             "/health" => self.health(query).await,
-            "/debug/vars" => complete(StatusCode::OK, "application/json; charset=utf-8", self.variables()),
-            _ => match checks_of(path, "/livez", Check::LIVE) {
-                Some(checks) => self.run_checks("livez", checks, query).await,
-                None => self.run_checks("readyz", checks_of(path, "/readyz", Check::READY).unwrap_or_default(), query).await,
-            },
+            _ => complete(StatusCode::OK, "application/json; charset=utf-8", self.variables()),
         }
-    }
-
-    fn version(&self) -> String {
-        version_page(self.facts.cluster_version().as_deref())
     }
 
     async fn health(&self, query: &str) -> Response<Body> {
@@ -191,16 +183,12 @@ impl HttpService {
             let line = if parameters(query).any(|(key, value)| key == "exclude" && value == name) {
                 format!("[+]{name} excluded: ok\n")
             } else {
-                match self.check(*check).await {
-                    Ok(()) => {
-                        self.count_check(kind, name, true);
-                        format!("[+]{name} ok\n")
-                    }
-                    Err(error) => {
-                        self.count_check(kind, name, false);
-                        healthy = false;
-                        format!("[-]{name} failed: {error}\n")
-                    }
+                let result = self.check(*check).await;
+                self.count_check(kind, name, result.is_ok());
+                healthy &= result.is_ok();
+                match result {
+                    Ok(()) => format!("[+]{name} ok\n"),
+                    Err(error) => format!("[-]{name} failed: {error}\n"),
                 }
             };
             report += &line;

@@ -7,7 +7,6 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use bytes::Bytes;
 use futures_util::{
     FutureExt,
     future::{self, BoxFuture},
@@ -17,7 +16,7 @@ use http::{
     header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, TRANSFER_ENCODING, UPGRADE},
 };
 use http_body::{Body, Frame, SizeHint};
-use http_body_util::{Either, Full};
+use http_body_util::Either;
 use parking_lot::Mutex;
 use tonic::Status;
 use tower_service::Service;
@@ -95,19 +94,23 @@ where
         let refused = if is_admitted {
             self.refuse_host(&request)
         } else {
-            Some(Status::resource_exhausted("quorate: this connection has too many calls in progress").into_http())
+            Some(
+                Status::resource_exhausted("quorate: this connection has too many calls in progress")
+                    .into_http()
+                    .map(Either::Left),
+            )
         };
         let is_http2 = request.version() == Version::HTTP_2;
         add_connection(request.extensions_mut(), &self.connection, self.connection.certificate.as_ref());
         let response = match refused {
-            Some(refused) => future::ready(refused.map(Either::Left)).left_future(),
+            Some(refused) => future::ready(refused).left_future(),
             None => self.http.lock().clone().handle(request).right_future(),
         };
         response.map(move |response| if is_http2 { for_http2(response) } else { response }).boxed()
     }
 
     /// Checks the host name of a plain HTTP request. With TLS, the certificate ensures it.
-    fn refuse_host(&self, request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
+    fn refuse_host(&self, request: &Request<Incoming>) -> Option<Response<HttpBody>> {
         if self.is_tls { None } else { self.connection.limits.hosts.refuse(request) }
     }
 }

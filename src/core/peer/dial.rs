@@ -191,7 +191,7 @@ struct IdleTimeoutConnector {
 }
 
 impl Service<Uri> for IdleTimeoutConnector {
-    type Response = TokioIo<IdleTimeout<tls::Stream>>;
+    type Response = TokioIo<IdleTimeout>;
     type Error = io::Error;
     type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
 

@@ -13,44 +13,14 @@ use std::{
 };
 
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, ReadBuf},
     time::Sleep,
 };
 
-use crate::clock;
+use crate::{clock, security::tls};
 
-/// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimer`] always expires first.
+/// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimeout`] always expires first.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Measures for how long nothing has arrived.
-pub(crate) struct IdleTimer {
-    limit: Duration,
-    last_received: Instant,
-    sleep: Pin<Box<Sleep>>,
-}
-
-impl IdleTimer {
-    pub(crate) fn new(limit: Duration) -> Self {
-        Self { limit, last_received: clock::now(), sleep: Box::pin(tokio::time::sleep(limit)) }
-    }
-
-    /// Call this when data has arrived.
-    pub(crate) fn reset(&mut self) {
-        self.last_received = clock::now();
-    }
-
-    /// Ready when nothing has arrived for longer than the limit.
-    pub(crate) fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        while self.sleep.as_mut().poll(context).is_ready() {
-            let until = self.last_received + self.limit;
-            if until <= clock::now() {
-                return Poll::Ready(());
-            }
-            self.sleep.as_mut().reset(until.into());
-        }
-        Poll::Pending
-    }
-}
 
 /// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.
 #[derive(Clone, Default)]
@@ -65,55 +35,46 @@ impl LongRequests {
 }
 
 /// A connection on which reading fails when no data arrives for too long.
-pub(crate) struct IdleTimeout<S> {
-    io: S,
-    idle_timer: IdleTimer,
+pub(crate) struct IdleTimeout {
+    io: tls::Stream,
+    limit: Duration,
+    last_received: Instant,
+    sleep: Pin<Box<Sleep>>,
     pub long_requests: LongRequests,
 }
 
-impl<S> IdleTimeout<S> {
-    pub(crate) fn new(io: S, limit: Duration) -> Self {
-        Self { io, idle_timer: IdleTimer::new(limit), long_requests: LongRequests::default() }
+impl IdleTimeout {
+    pub(crate) fn new(io: tls::Stream, limit: Duration) -> Self {
+        let sleep = Box::pin(tokio::time::sleep(limit));
+        Self { io, limit, last_received: clock::now(), sleep, long_requests: LongRequests::default() }
+    }
+
+    /// Ready when nothing has arrived for longer than the limit.
+    fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        while self.sleep.as_mut().poll(context).is_ready() {
+            let until = self.last_received + self.limit;
+            if until <= clock::now() {
+                return Poll::Ready(());
+            }
+            self.sleep.as_mut().reset(until.into());
+        }
+        Poll::Pending
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
+impl AsyncRead for IdleTimeout {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let before = buffer.filled().len();
         let read = Pin::new(&mut this.io).poll_read(context, buffer);
         if buffer.filled().len() > before || Arc::strong_count(&*this.long_requests.0) > 1 {
-            this.idle_timer.reset();
+            this.last_received = clock::now();
         }
-        if read.is_pending() && this.idle_timer.poll_expired(context).is_ready() {
+        if read.is_pending() && this.poll_expired(context).is_ready() {
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped sending data")));
         }
         read
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for IdleTimeout<S> {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().io).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().io).poll_write_vectored(context, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().io).poll_flush(context)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().io).poll_shutdown(context)
-    }
-}
+tls::forward_writes!(IdleTimeout, io in Self { io, .. });

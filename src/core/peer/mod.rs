@@ -58,7 +58,7 @@ mod service;
 mod tests;
 mod transport;
 
-pub(crate) use accept::PeerListener;
+pub(crate) use accept::{PeerListener, is_connection_error};
 pub(crate) use calls::{HashLink, HashScope, RepairStep};
 pub use calls::{LeaderFuture, LeaderLink};
 pub(crate) use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};

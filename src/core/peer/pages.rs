@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use futures_util::future::{BoxFuture, Either};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
 use quorate_proto::peer as wire;
-use serde::Serialize;
+use quorate_state::membership::Member;
 use tonic::body::Body;
 use tower_service::Service;
 
@@ -79,21 +79,8 @@ async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
 }
 
 pub(super) fn members_page(members: &[wire::ClusterMember]) -> String {
-    #[derive(Serialize)]
-    struct Listed<'a> {
-        id: u64,
-        #[serde(rename = "peerURLs")]
-        peer_urls: &'a [String],
-        #[serde(rename = "isLearner", skip_serializing_if = "std::ops::Not::not")]
-        is_learner: bool,
-        #[serde(skip_serializing_if = "str::is_empty")]
-        name: &'a str,
-        #[serde(rename = "clientURLs", skip_serializing_if = "<[_]>::is_empty")]
-        client_urls: &'a [String],
-    }
-    let listed = members.iter().map(|member| {
-        let wire::ClusterMember { id, name, peer_urls, client_urls, is_learner } = member;
-        Listed { id: *id, peer_urls, is_learner: *is_learner, name, client_urls }
+    let listed = members.iter().cloned().map(|wire::ClusterMember { id, name, peer_urls, client_urls, is_learner }| {
+        Member { id, name, peer_urls, client_urls, is_learner }.to_json()
     });
-    serde_json::to_string(&listed.collect::<Vec<_>>()).expect("texts and numbers are valid JSON") + "\n"
+    format!("[{}]\n", String::from_utf8_lossy(&listed.collect::<Vec<_>>().join(&b',')))
 }

@@ -328,10 +328,6 @@ enum ReturnPath {
 }
 
 impl MessageStream {
-    fn check(&self, message: &wire::Message) -> Result<(), Status> {
-        message_type::check(message, self.member, self.expected).map_err(Status::invalid_argument)
-    }
-
     fn open_return_path(&mut self) {
         if let ReturnPath::Wanted(outbox) = &self.return_path
             && let Some(peer) = outbox.peer(self.from)
@@ -388,9 +384,10 @@ impl Stream for MessageStream {
             };
             match batch {
                 Some(Ok(wire::Batch { messages })) => {
-                    if let Err(status) = messages.iter().try_for_each(|message| self.check(message)) {
-                        warn!(peer = %format_args!("{:x}", self.from), reason = status.message(), "ended a stream from a peer");
-                        return Poll::Ready(Some(Err(status)));
+                    let check = |message| message_type::check(message, self.member, self.expected);
+                    if let Err(reason) = messages.iter().try_for_each(check) {
+                        warn!(peer = %format_args!("{:x}", self.from), reason, "ended a stream from a peer");
+                        return Poll::Ready(Some(Err(Status::invalid_argument(reason))));
                     }
                     if self.inbound.is_removed(self.from) {
                         return Poll::Ready(Some(Err(removed_status(&*self.inbound))));

@@ -83,25 +83,22 @@ impl SendError {
 pub(crate) struct Report {
     pub inbound: Arc<dyn Inbound>,
     member: u64,
-    is_reported: bool,
+    ok: bool,
 }
 
 impl Report {
     pub(crate) fn new(inbound: Arc<dyn Inbound>, member: u64) -> Self {
-        Self { inbound, member, is_reported: false }
+        Self { inbound, member, ok: false }
     }
 
     pub(crate) fn end(mut self, ok: bool) {
-        self.is_reported = true;
-        self.inbound.snapshot_sent(self.member, ok);
+        self.ok = ok;
     }
 }
 
 impl Drop for Report {
     fn drop(&mut self) {
-        if !self.is_reported {
-            self.inbound.snapshot_sent(self.member, false);
-        }
+        self.inbound.snapshot_sent(self.member, self.ok);
     }
 }
 
@@ -124,16 +121,11 @@ pub(crate) async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, messa
         Err(error) => Err(SendError::Thread(error)),
     };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
-    match result {
-        Ok(index) => {
-            info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer");
-            report.end(true);
-        }
-        Err(error) => {
-            info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
-            report.end(false);
-        }
+    match &result {
+        Ok(index) => info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer"),
+        Err(error) => info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer"),
     }
+    report.end(result.is_ok());
 }
 
 type Outcome = Result<u64, SendError>;
@@ -172,7 +164,8 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 
 /// Connects, opens the snapshot, and sends it in as many attempts as needed.
 async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::Message) -> Outcome {
-    let busy = Busy(Arc::clone(&peer.is_sending_snapshot));
+    // Allows the next snapshot to this peer when dropped.
+    let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| flag.store(false, Ordering::Release));
     let Dialled { mut client, .. } = dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
     let mut reading = ReaderThread::start(source, message, busy)?;
     let header = reading.header().await?;
@@ -233,7 +226,7 @@ struct SharedProgress {
 }
 
 impl ReaderThread {
-    fn start(source: Arc<dyn SnapshotSource>, message: wire::Message, busy: Busy) -> Result<Self, SendError> {
+    fn start(source: Arc<dyn SnapshotSource>, message: wire::Message, busy: impl Send + 'static) -> Result<Self, SendError> {
         // One slot is enough: the next request is sent only after the previous attempt has ended.
         let (requests, queued) = mpsc::channel(1);
         let (open, opened) = oneshot::channel();
@@ -357,13 +350,4 @@ fn nonce() -> u64 {
     const COUNT_BITS: u32 = 16;
     let count = SENDINGS.fetch_add(1, Ordering::Relaxed) & ((1 << COUNT_BITS) - 1);
     clock::unix_millis() << COUNT_BITS | count
-}
-
-/// Allows the next snapshot to this peer when dropped.
-struct Busy(Arc<AtomicBool>);
-
-impl Drop for Busy {
-    fn drop(&mut self) {
-        self.0.store(false, Ordering::Release);
-    }
 }

@@ -10,7 +10,6 @@
 
 use std::{
     collections::BTreeMap,
-    fmt,
     future::poll_fn,
     io,
     pin::Pin,
@@ -71,25 +70,18 @@ pub struct HalfOpen {
 }
 
 /// Why a handshake failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
+    #[error("tls: no handshake within {0:?}")]
     TimedOut(Duration),
     /// It was the oldest of too many half-open connections.
+    #[error("there were too many unfinished handshakes, and this one was the oldest")]
     Evicted,
     /// The client closed the connection before it sent a byte, or reset it.
+    #[error("the client disconnected")]
     Gone,
+    #[error("{}", explain(.0))]
     Failed(io::Error),
-}
-
-impl fmt::Display for HandshakeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TimedOut(within) => write!(f, "tls: no handshake within {within:?}"),
-            Self::Evicted => f.write_str("there were too many unfinished handshakes, and this one was the oldest"),
-            Self::Gone => f.write_str("the client disconnected"),
-            Self::Failed(error) => f.write_str(&explain(error)),
-        }
-    }
 }
 
 impl Handshakes {

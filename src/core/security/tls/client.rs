@@ -10,12 +10,13 @@ use rustls::{
     ClientConfig,
     client::{Resumption, danger::ServerCertVerifier},
     pki_types::ServerName,
+    sign::SingleCertAndKey,
 };
 
 use super::{
     expiry::{Expiries, Expiry, ExpiryKind},
     files::Contents,
-    identity::{self, FixedCertificate},
+    identity,
     protocols::Protocols,
     reload::{Reloading, Watched},
     server::rules,
@@ -142,7 +143,8 @@ fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Resul
         Some(files) => {
             let certified = identity::read(contents, files, &provider)?;
             expiries.extend(Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert));
-            builder.with_client_cert_resolver(Arc::new(FixedCertificate(certified)))
+            // The server's hints are ignored. If it does not accept the certificate, its error says why.
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
         }
         None => builder.with_no_client_auth(),
     };

@@ -5,7 +5,6 @@ use std::{path::Path, sync::Arc};
 use rustls::{
     Error,
     crypto::CryptoProvider,
-    server::{ClientHello, ResolvesServerCert},
     sign::{CertifiedKey, SigningKey},
 };
 
@@ -35,26 +34,4 @@ pub(crate) fn read(contents: &Contents, files: &IdentityFiles, provider: &Crypto
 pub(crate) fn read_key(contents: &Contents, path: &Path, provider: &CryptoProvider) -> Result<Arc<dyn SigningKey>, TlsError> {
     let unusable = |error: Error| TlsError::Key { path: path.to_owned(), reason: error.to_string() };
     provider.key_provider.load_private_key(contents.key(path)?).map_err(unusable)
-}
-
-/// Presents the same certificate in every handshake.
-#[derive(Debug)]
-pub(crate) struct FixedCertificate(pub Arc<CertifiedKey>);
-
-impl ResolvesServerCert for FixedCertificate {
-    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(Arc::clone(&self.0))
-    }
-}
-
-impl rustls::client::ResolvesClientCert for FixedCertificate {
-    fn resolve(&self, _: &[&[u8]], _: &[rustls::SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        // The server's hints are ignored. If it does not accept the certificate, its error says
-        // why.
-        Some(Arc::clone(&self.0))
-    }
-
-    fn has_certs(&self) -> bool {
-        true
-    }
 }

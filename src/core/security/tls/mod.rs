@@ -71,4 +71,5 @@ pub use protocols::{Protocols, TlsVersion};
 pub use server::ServerTls;
 pub use settings::{AutoTls, IdentityFiles, TlsSettings};
 pub use settings_error::TlsError;
+pub(crate) use stream::forward_writes;
 pub use stream::{Socket, Stream};

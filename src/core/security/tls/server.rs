@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Weak};
 
-use rustls::{ServerConfig, server::NoServerSessionStorage};
+use rustls::{ServerConfig, server::NoServerSessionStorage, sign::SingleCertAndKey};
 
 use super::{
     expiry::{Expiries, Expiry, ExpiryKind},
     files::Contents,
-    identity::{self, FixedCertificate},
+    identity,
     reload::{Reloading, Watched},
     revoked::Revoked,
     self_signed,
@@ -103,7 +103,7 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
     };
     let certified = identity::read(contents, files, &provider)?;
     expiries.extend(Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert));
-    let mut config = builder.with_cert_resolver(Arc::new(FixedCertificate(certified)));
+    let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
     if settings.ca.is_some() {
         // A resumed session skips the verification of the certificate, which may have been revoked
         // since.

@@ -9,7 +9,7 @@ use std::{
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, ReadBuf},
     net::{TcpStream, UnixStream},
 };
 use tokio_rustls::TlsStream;
@@ -88,42 +88,12 @@ impl Stream {
     }
 }
 
-macro_rules! either {
-    ($self:ident, $($kind:ident)|+, $inner:ident => $call:expr) => {
-        match $self.get_mut() {
-            $(Self::$kind($inner) => $call,)+
-        }
-    };
-}
-
 impl AsyncRead for Socket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        either!(self, Tcp | Unix, stream => Pin::new(stream).poll_read(cx, buffer))
-    }
-}
-
-impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        either!(self, Tcp | Unix, stream => Pin::new(stream).poll_write(cx, bytes))
-    }
-
-    fn poll_write_vectored(self: Pin<&mut Self>, cx: &mut Context<'_>, slices: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        either!(self, Tcp | Unix, stream => Pin::new(stream).poll_write_vectored(cx, slices))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        match self {
-            Self::Tcp(stream) => stream.is_write_vectored(),
-            Self::Unix(stream) => stream.is_write_vectored(),
+        match self.get_mut() {
+            Self::Tcp(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Self::Unix(stream) => Pin::new(stream).poll_read(cx, buffer),
         }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, Tcp | Unix, stream => Pin::new(stream).poll_flush(cx))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, Tcp | Unix, stream => Pin::new(stream).poll_shutdown(cx))
     }
 }
 
@@ -136,27 +106,33 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        either!(self, Plain | Tls, stream => Pin::new(stream).poll_write(cx, bytes))
-    }
+/// Implements `AsyncWrite` for a wrapper. Each pattern binds `$io` to the connection inside it.
+macro_rules! forward_writes {
+    ($wrapper:ty, $io:ident in $($pattern:pat),+) => {
+        impl tokio::io::AsyncWrite for $wrapper {
+            fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+                match self.get_mut() { $($pattern => Pin::new($io).poll_write(cx, bytes)),+ }
+            }
 
-    fn poll_write_vectored(self: Pin<&mut Self>, cx: &mut Context<'_>, slices: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        either!(self, Plain | Tls, stream => Pin::new(stream).poll_write_vectored(cx, slices))
-    }
+            fn poll_write_vectored(self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[io::IoSlice]) -> Poll<io::Result<usize>> {
+                match self.get_mut() { $($pattern => Pin::new($io).poll_write_vectored(cx, data)),+ }
+            }
 
-    fn is_write_vectored(&self) -> bool {
-        match self {
-            Self::Plain(stream) => stream.is_write_vectored(),
-            Self::Tls(stream) => stream.is_write_vectored(),
+            fn is_write_vectored(&self) -> bool {
+                match self { $($pattern => $io.is_write_vectored()),+ }
+            }
+
+            fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+                match self.get_mut() { $($pattern => Pin::new($io).poll_flush(cx)),+ }
+            }
+
+            fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+                match self.get_mut() { $($pattern => Pin::new($io).poll_shutdown(cx)),+ }
+            }
         }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, Plain | Tls, stream => Pin::new(stream).poll_flush(cx))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, Plain | Tls, stream => Pin::new(stream).poll_shutdown(cx))
-    }
+    };
 }
+pub(crate) use forward_writes;
+
+forward_writes!(Socket, io in Self::Tcp(io), Self::Unix(io));
+forward_writes!(Stream, io in Self::Plain(io), Self::Tls(io));

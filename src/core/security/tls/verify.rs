@@ -85,15 +85,6 @@ fn verify_tls12(
     Err(rejection)
 }
 
-fn verify_tls13(
-    message: &[u8],
-    certificate: &CertificateDer<'_>,
-    signed: &DigitallySignedStruct,
-    provider: &CryptoProvider,
-) -> Result<HandshakeSignatureValid, Error> {
-    verify_tls13_signature_with_raw_key(message, &key_of(certificate)?, signed, &provider.signature_verification_algorithms)
-}
-
 /// Defines the methods for handshake signatures, which the traits for client and server certificates
 /// have in common. `$provider` is the field with the [`CryptoProvider`].
 macro_rules! verify_handshake_signatures {
@@ -113,7 +104,8 @@ macro_rules! verify_handshake_signatures {
             certificate: &CertificateDer<'_>,
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            verify_tls13(message, certificate, signed, &self.$provider)
+            let algorithms = &self.$provider.signature_verification_algorithms;
+            verify_tls13_signature_with_raw_key(message, &key_of(certificate)?, signed, algorithms)
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
