@@ -9,7 +9,7 @@
 //! | 64-bit integers | strings | numbers |
 //! | enums | names | numbers |
 
-use std::sync::LazyLock;
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use bytes::{Buf, Bytes};
 use prost::{DecodeError, Message, Name};
@@ -17,7 +17,7 @@ use prost_reflect::{
     DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions,
 };
 use serde::{Deserialize, Serialize, Serializer};
-use serde_json::{Deserializer, Value};
+use serde_json::{Deserializer, Value, json};
 
 /// Which of etcd's two JSON forms is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +81,19 @@ impl MessageType {
     /// Returns the field with this number.
     pub fn field(&self, number: u32) -> Option<Field> {
         self.0.get_field(number).map(Field)
+    }
+
+    /// Adds the OpenAPI schema of this type, and those of its fields. Returns a reference to it.
+    pub(crate) fn add_schema(&self, schemas: &mut BTreeMap<String, Value>) -> Value {
+        let name = self.name();
+        if !schemas.contains_key(name) {
+            // Messages may contain themselves.
+            schemas.insert(name.to_owned(), Value::Null);
+            let fields: BTreeMap<_, _> =
+                self.0.fields().map(|field| (field.name().to_owned(), field_schema(&field, schemas))).collect();
+            schemas.insert(name.to_owned(), json!({"type": "object", "properties": fields}));
+        }
+        schema_reference(name)
     }
 
     /// Decodes a message.
@@ -193,6 +206,27 @@ impl Method {
 static TYPES: LazyLock<DescriptorPool> = LazyLock::new(|| {
     DescriptorPool::decode(quorate_proto::PUBLIC_DESCRIPTORS).expect("the descriptors were made by the compiler")
 });
+
+/// Returns the OpenAPI schema of a field in [`Style::Gateway`].
+fn field_schema(field: &FieldDescriptor, schemas: &mut BTreeMap<String, Value>) -> Value {
+    let schema = match field.kind() {
+        Kind::Message(message) => MessageType(message).add_schema(schemas),
+        Kind::Enum(kind) => json!({"type": "string", "enum": kind.values().map(|value| json!(value.name())).collect::<Value>()}),
+        Kind::Bytes => json!({"type": "string", "format": "byte"}),
+        Kind::String => json!({"type": "string"}),
+        Kind::Bool => json!({"type": "boolean"}),
+        Kind::Double | Kind::Float => json!({"type": "number"}),
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => json!({"type": "string", "format": "int64"}),
+        Kind::Uint64 | Kind::Fixed64 => json!({"type": "string", "format": "uint64"}),
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => json!({"type": "integer", "format": "int32"}),
+        Kind::Uint32 | Kind::Fixed32 => json!({"type": "integer", "format": "uint32"}),
+    };
+    if field.is_list() { json!({"type": "array", "items": schema}) } else { schema }
+}
+
+pub(crate) fn schema_reference(schema: &str) -> Value {
+    json!({"$ref": format!("#/components/schemas/{schema}")})
+}
 
 #[cfg(test)]
 mod tests {

@@ -31,7 +31,7 @@ use crate::{
     },
     listener::{
         accept::ConnectionLimits,
-        body::{BoxError, CallBody},
+        body::{BoxError, ByteBody, CallBody},
         call_metrics::ResponseBody,
         connection_info::ConnectionInfo,
         http::{Body, JSON, complete, failure},
@@ -68,10 +68,7 @@ impl JsonGateway {
         Self { inner: Arc::new(Inner { grpc: Mutex::new(grpc), metrics, limits, json_bytes_max }) }
     }
 
-    pub(super) async fn answer_call<B>(self, head: Parts, body: B) -> Response<Body>
-    where
-        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
+    pub(super) async fn answer_call(self, head: Parts, body: impl ByteBody) -> Response<Body> {
         if let Some(refused) = self.refuse_common_name(&head.extensions) {
             return refused;
         }
@@ -101,10 +98,7 @@ impl JsonGateway {
         (has_name && self.inner.grpc.lock().server.state.auth.is_enabled()).then(|| failure(StatusCode::BAD_REQUEST, text))
     }
 
-    async fn unary<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
-    where
-        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
+    async fn unary(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Response<Body>, Status> {
         let request = self.read_request(route, head, body).await?;
         let call = async {
             let response =
@@ -124,10 +118,7 @@ impl JsonGateway {
     }
 
     /// Calls a method that returns a stream.
-    async fn stream<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Response<Body>, Status>
-    where
-        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
-    {
+    async fn stream(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Response<Body>, Status> {
         let deadline = metadata::timeout(&head.headers)?.map(|within| Box::pin(sleep(within)));
         let (failed, request_error) = oneshot::channel();
         let response = if route.method.takes_stream {
@@ -153,10 +144,7 @@ impl JsonGateway {
     }
 
     /// Reads the first object of the body. An empty body is an empty request.
-    async fn read_request<B>(&self, route: &Route, head: &Parts, body: B) -> Result<Bytes, Status>
-    where
-        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin,
-    {
+    async fn read_request(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Bytes, Status> {
         let mut messages = self.json_messages(body, false);
         let json = poll_fn(|cx| messages.poll_next(cx)).await.transpose()?.unwrap_or_else(|| Bytes::from_static(b"{}"));
         if head.headers.contains_key(TRANSFER_ENCODING) {

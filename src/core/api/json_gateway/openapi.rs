@@ -5,15 +5,13 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use prost::Message;
-use prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorSet,
-    field_descriptor_proto::{Label, Type},
-};
 use serde_json::{Value, json};
 
 use super::routes;
-use crate::{limits, message_json::Method};
+use crate::{
+    limits,
+    message_json::{Method, schema_reference},
+};
 
 pub(crate) const PATH: &str = "/openapi.json";
 
@@ -28,16 +26,15 @@ pub fn document() -> &'static str {
 }
 
 fn build() -> Value {
-    let types = Types::new();
     let mut schemas = BTreeMap::from([("Error".to_owned(), error_schema())]);
     let mut paths = BTreeMap::new();
     for (path, service, name) in routes::PATHS {
         let method = Method::named(service, name);
-        let request = types.add(method.request.name(), &mut schemas);
-        let mut response = types.add(method.response.name(), &mut schemas);
+        let request = method.request.add_schema(&mut schemas);
+        let mut response = method.response.add_schema(&mut schemas);
         let mut description = "The response";
         if method.returns_stream {
-            response = json!({"type": "object", "properties": {"result": response, "error": reference("Error")}});
+            response = json!({"type": "object", "properties": {"result": response, "error": schema_reference("Error")}});
             description = STREAM;
         }
         let tag = service.rsplit('.').next().expect("a name has a last part");
@@ -48,7 +45,7 @@ fn build() -> Value {
             "requestBody": {"content": {"application/json": {"schema": request}}},
             "responses": {
                 "200": {"description": description, "content": {"application/json": {"schema": response}}},
-                "default": {"description": "An error", "content": {"application/json": {"schema": reference("Error")}}},
+                "default": {"description": "An error", "content": {"application/json": {"schema": schema_reference("Error")}}},
             },
         });
         paths.insert(format!("/v3/{path}"), json!({"post": operation}));
@@ -73,69 +70,6 @@ fn error_schema() -> Value {
             "message": {"type": "string"},
         },
     })
-}
-
-fn reference(schema: &str) -> Value {
-    json!({"$ref": format!("#/components/schemas/{schema}")})
-}
-
-/// All messages and enums of the client API, by their full names.
-struct Types {
-    messages: BTreeMap<String, DescriptorProto>,
-    enums: BTreeMap<String, EnumDescriptorProto>,
-}
-
-impl Types {
-    fn new() -> Self {
-        let set =
-            FileDescriptorSet::decode(quorate_proto::PUBLIC_DESCRIPTORS).expect("the build script encoded these descriptors");
-        let mut types = Self { messages: BTreeMap::new(), enums: BTreeMap::new() };
-        for file in set.file {
-            let package = file.package().to_owned();
-            types.collect(&package, file.message_type, file.enum_type);
-        }
-        types
-    }
-
-    fn collect(&mut self, parent: &str, messages: Vec<DescriptorProto>, enums: Vec<EnumDescriptorProto>) {
-        self.enums.extend(enums.into_iter().map(|kind| (format!("{parent}.{}", kind.name()), kind)));
-        for mut message in messages {
-            let name = format!("{parent}.{}", message.name());
-            self.collect(&name, std::mem::take(&mut message.nested_type), std::mem::take(&mut message.enum_type));
-            self.messages.insert(name, message);
-        }
-    }
-
-    /// Adds the schema of a message, and those of its fields. Returns a reference to it.
-    fn add(&self, name: &str, schemas: &mut BTreeMap<String, Value>) -> Value {
-        if !schemas.contains_key(name) {
-            // Messages may contain themselves.
-            schemas.insert(name.to_owned(), Value::Null);
-            let fields = &self.messages[name].field;
-            let fields: BTreeMap<_, _> = fields.iter().map(|field| (field.name(), self.field(field, schemas))).collect();
-            schemas.insert(name.to_owned(), json!({"type": "object", "properties": fields}));
-        }
-        reference(name)
-    }
-
-    fn field(&self, field: &FieldDescriptorProto, schemas: &mut BTreeMap<String, Value>) -> Value {
-        let type_name = field.type_name().trim_start_matches('.');
-        let schema = match field.r#type() {
-            Type::Message | Type::Group => self.add(type_name, schemas),
-            Type::Enum => {
-                json!({"type": "string", "enum": self.enums[type_name].value.iter().map(|value| value.name()).collect::<Vec<_>>()})
-            }
-            Type::Bytes => json!({"type": "string", "format": "byte"}),
-            Type::String => json!({"type": "string"}),
-            Type::Bool => json!({"type": "boolean"}),
-            Type::Double | Type::Float => json!({"type": "number"}),
-            Type::Int64 | Type::Sint64 | Type::Sfixed64 => json!({"type": "string", "format": "int64"}),
-            Type::Uint64 | Type::Fixed64 => json!({"type": "string", "format": "uint64"}),
-            Type::Int32 | Type::Sint32 | Type::Sfixed32 => json!({"type": "integer", "format": "int32"}),
-            Type::Uint32 | Type::Fixed32 => json!({"type": "integer", "format": "uint32"}),
-        };
-        if field.label() == Label::Repeated { json!({"type": "array", "items": schema}) } else { schema }
-    }
 }
 
 #[cfg(test)]

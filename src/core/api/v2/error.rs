@@ -10,12 +10,8 @@ use super::response::{self, INDEX};
 use crate::{
     api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
     listener::http::Body,
-    server::Unavailable,
 };
-use quorate_state::{
-    refusal::{AuthRefusal, Refusal},
-    tree::{Problem, TreeRefusal},
-};
+use quorate_state::tree::{Problem, TreeRefusal};
 
 /// The errors of the v3 API that mean wrong or missing credentials.
 const DENIALS: [ApiError; 7] = [
@@ -143,27 +139,9 @@ impl From<Status> for Error {
     }
 }
 
-impl From<ApiError> for Error {
-    fn from(error: ApiError) -> Self {
-        Status::from(error).into()
-    }
-}
-
-impl From<Unavailable> for Error {
-    fn from(error: Unavailable) -> Self {
-        Status::from(error).into()
-    }
-}
-
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Self {
-        Status::from(ApiError::from(refusal)).into()
-    }
-}
-
-impl From<AuthRefusal> for Error {
-    fn from(refusal: AuthRefusal) -> Self {
-        Status::from(ApiError::from(refusal)).into()
+impl<E: Into<ApiError>> From<E> for Error {
+    fn from(error: E) -> Self {
+        Status::from(error.into()).into()
     }
 }
 
