@@ -1,7 +1,8 @@
 //! `auth`: enables and disables authentication, and shows whether it is enabled.
 
 use super::support::{
-    client::Retry,
+    args::unused_args::UnusedArgs,
+    client::call,
     context::{Context, Session},
     error::CliError,
     output::{AuthReply, Reply, row},
@@ -9,33 +10,24 @@ use super::support::{
 use quorate_proto::etcdserverpb::{
     AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest, AuthUserGrantRoleRequest,
 };
-use std::ffi::OsString;
 
 /// Enable, disable or show authentication
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(crate) enum Verb {
     /// Enable authentication; the user root must exist
     #[command(override_usage = "quorate auth enable")]
-    Enable(NoArgs),
+    Enable(UnusedArgs),
     /// Disable authentication
     #[command(override_usage = "quorate auth disable")]
-    Disable(NoArgs),
+    Disable(UnusedArgs),
     /// Show whether authentication is enabled
     #[command(override_usage = "quorate auth status")]
-    Status(NoArgs),
-}
-
-/// Arguments of a command that accepts none.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct NoArgs {
-    /// Nothing
-    #[arg(num_args = 0.., hide = true)]
-    args: Vec<OsString>,
+    Status(UnusedArgs),
 }
 
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (name, NoArgs { args }) = match &self {
+        let (name, UnusedArgs { args }) = match &self {
             Self::Enable(args) => ("enable", args),
             Self::Disable(args) => ("disable", args),
             Self::Status(args) => ("status", args),
@@ -51,14 +43,11 @@ impl Verb {
                 session.output.line_or_row("Authentication Enabled", row!["enabled" => true])
             }
             Self::Disable(_) => {
-                client
-                    .call(Retry::AtMostOnce, AuthDisableRequest {}, async |to, request| to.auth().auth_disable(request).await)
-                    .await?;
+                call!(client, AtMostOnce, auth.auth_disable(AuthDisableRequest {})).await?;
                 session.output.line_or_row("Authentication Disabled", row!["enabled" => false])
             }
             Self::Status(_) => {
-                let asked = client
-                    .call(Retry::Idempotent, AuthStatusRequest {}, async |to, request| to.auth().auth_status(request).await);
+                let asked = call!(client, Idempotent, auth.auth_status(AuthStatusRequest {}));
                 session.output.print(Reply::Auth(AuthReply::Status(&asked.await?)))
             }
         }
@@ -71,19 +60,18 @@ async fn enable(session: &Session) -> Result<(), CliError> {
     const ROLE_MISSING: &str = "etcdserver: root user does not have root role";
     const ROLE_EXISTS: &str = "etcdserver: role name already exists";
     let client = &session.client;
-    let try_it =
-        || client.call(Retry::AtMostOnce, AuthEnableRequest {}, async |to, request| to.auth().auth_enable(request).await);
+    let try_it = || call!(client, AtMostOnce, auth.auth_enable(AuthEnableRequest {}));
     match try_it().await {
         Err(error) if error.to_string() == ROLE_MISSING => {}
         done => return Ok(done.map(drop)?),
     }
     let add = AuthRoleAddRequest { name: "root".into() };
-    match client.call(Retry::AtMostOnce, add, async |to, request| to.auth().role_add(request).await).await {
+    match call!(client, AtMostOnce, auth.role_add(add)).await {
         Err(error) if error.to_string() != ROLE_EXISTS => return Err(error.into()),
         _ => {}
     }
     let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
-    client.call(Retry::AtMostOnce, grant, async |to, request| to.auth().user_grant_role(request).await).await?;
+    call!(client, AtMostOnce, auth.user_grant_role(grant)).await?;
     try_it().await?;
     Ok(())
 }

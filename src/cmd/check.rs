@@ -23,7 +23,7 @@ use super::{
     },
     support::{
         args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
-        client::{Client, Retry, address},
+        client::{Client, address, call},
         context::Context,
         error::{CliError, Kind},
         gotext::quote,
@@ -198,7 +198,7 @@ impl<'a> Writer<'a> {
             let client = Client::new(&rotated)?;
             // This read also connects and logs in, which must not count as latency.
             let request = RangeRequest { limit: 1, ..requests::with_prefix(prefix) };
-            let found = client.call(Retry::Idempotent, request, async |to, request| to.kv().range(request).await).await?;
+            let found = call!(client, Idempotent, kv.range(request)).await?;
             if !found.kvs.is_empty() {
                 let text = format!("prefix {} has keys. Delete with {remedy} first", quote(prefix.as_bytes()));
                 return Err(CliError::new(Kind::InvalidInput, text));
@@ -216,7 +216,7 @@ impl<'a> Writer<'a> {
             let key = [self.prefix.as_bytes(), &space.key(draw(0, ticket.step) % space.keys())].concat().into();
             let request = PutRequest { key, value: value.clone(), ..PutRequest::default() };
             let (client, deadline) = (&self.connections[n % CONNECTIONS_MAX], Some(Instant::now() + PUT_TIMEOUT));
-            let put = client.call_until(deadline, Retry::AtMostOnce, request, async |to, request| to.kv().put(request).await);
+            let put = call!(client, AtMostOnce, kv.put(request), until = deadline);
             put.await.map(drop).map_err(|error| Failure::Other(error.to_string()))
         };
         drive_steps(pace, clients, &Progress::on_terminal("", &pace), &|n, ticket| Box::pin(put(n, ticket))).await
@@ -235,25 +235,19 @@ impl<'a> Writer<'a> {
         let (client, until) = (&self.connections[0], || Some(Instant::now() + CLEANUP_TIMEOUT));
         client.connection(client.deadline()).await?;
         let request = requests::deletion(requests::with_prefix(self.prefix));
-        let deleted = client
-            .call_until(until(), Retry::Idempotent, request, async |to, request| to.kv().delete_range(request).await)
-            .await?;
+        let deleted = call!(client, Idempotent, kv.delete_range(request), until = until()).await?;
         if cleanup.auto_compact {
             let revision = requests::revision(&deleted.header);
             self.output.remark(&format!("Compacting with revision {revision}"))?;
             let request = CompactionRequest { revision, physical: true };
-            client.call_until(until(), Retry::AtMostOnce, request, async |to, request| to.kv().compact(request).await).await?;
+            call!(client, AtMostOnce, kv.compact(request), until = until()).await?;
             self.output.remark(&format!("Compacted with revision {revision}"))?;
         }
         for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
             let (member, name) = (Client::for_endpoint(&self.global, endpoint)?, quote(endpoint.as_bytes()));
             self.output.remark(&format!("Defragmenting {name}"))?;
             member.connection(member.deadline()).await?;
-            member
-                .call_until(until(), Retry::AtMostOnce, DefragmentRequest {}, async |to, request| {
-                    to.maintenance().defragment(request).await
-                })
-                .await?;
+            call!(member, AtMostOnce, maintenance.defragment(DefragmentRequest {}), until = until()).await?;
             self.output.remark(&format!("Defragmented {name}"))?;
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! `compaction`: removes old history.
 
 use super::support::{
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     gotext::parse_int,
@@ -30,10 +30,7 @@ impl Args {
         let revision = parse_int(&key::text(revision), 10).map_err(|error| CliError::caused(Kind::General, error))?;
         let request = CompactionRequest { revision, physical: self.physical };
         let session = context.session()?;
-        session
-            .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.kv().compact(request).await)
-            .await?;
+        call!(session.client, AtMostOnce, kv.compact(request)).await?;
         session.output.line_or_row(&format!("compacted revision {revision}"), row!["compact_revision" => revision])
     }
 }

@@ -2,7 +2,7 @@
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, Retry},
+    client::{Client, call},
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
@@ -38,11 +38,7 @@ impl Args {
         for endpoint in endpoints(context, self.cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             let start = Instant::now();
-            let result = client
-                .call(Retry::AtMostOnce, DefragmentRequest {}, async |connection, request| {
-                    connection.maintenance().defragment(request).await
-                })
-                .await;
+            let result = call!(client, AtMostOnce, maintenance.defragment(DefragmentRequest {})).await;
             let took = format_duration(start.elapsed());
             rows.push(row!["endpoint" => endpoint.as_str(), "took" => took.as_str(), "error" => result.as_ref().err().map(ToString::to_string)]);
             match result {

@@ -2,7 +2,7 @@
 
 use super::support::{
     args::extensions,
-    client::Retry,
+    client::call,
     context::{Context, Session},
     error::{CliError, note},
     gotext::quote,
@@ -73,10 +73,8 @@ impl Args {
             tokio::time::sleep(CONFIRM_DELAY).await;
         }
         let session = context.session()?;
-        let rpc = session
-            .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.kv().delete_range(request).await);
-        session.output.print(Reply::Del(&rpc.await?))
+        let reply = call!(session.client, AtMostOnce, kv.delete_range(request)).await?;
+        session.output.print(Reply::Del(&reply))
     }
 
     /// The request for the arguments.

@@ -1,7 +1,7 @@
 //! `du`: shows which prefixes use the space.
 
 use super::support::{
-    client::{Retry, own_call_error},
+    client::{call, own_call_error},
     context::Context,
     error::{CliError, note},
     key,
@@ -26,10 +26,7 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
         let request = UsageRequest { prefix: key::bytes(self.prefix.unwrap_or_default()), depth: self.depth };
-        let call = session
-            .client
-            .call(Retry::Idempotent, request, async |connection, request| connection.storage().usage(request).await);
-        let usage = call.await.map_err(own_call_error)?;
+        let usage = call!(session.client, Idempotent, storage.usage(request)).await.map_err(own_call_error)?;
         if usage.more {
             note(format_args!("Only the {} largest prefixes are shown.", usage.paths.len()));
         }

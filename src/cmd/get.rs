@@ -1,10 +1,10 @@
 //! `get`: reads a key or a range.
 
 use super::support::{
-    client::{Connection, Retry},
+    client::{Connection, Retry, call},
     context::Context,
     error::{CliError, Kind},
-    gotext::{NumberError, parse_int, quote},
+    gotext::{flag_int, quote},
     key,
     keys::scan::Scan,
     output::{Format, Reply, Row, key_row, row},
@@ -41,7 +41,7 @@ pub(crate) struct Args {
     sort_by: String,
 
     /// Maximum number of results, 0 for all
-    #[arg(long, value_name = "N", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "N", default_value = "0", value_parser = flag_int)]
     limit: i64,
 
     /// Get the keys that begin with the key
@@ -53,7 +53,7 @@ pub(crate) struct Args {
     from_key: bool,
 
     /// Revision to read at, 0 for the newest
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     rev: i64,
 
     /// Get only the keys
@@ -69,28 +69,24 @@ pub(crate) struct Args {
     print_value_only: bool,
 
     /// Smallest create revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     min_create_rev: i64,
 
     /// Largest create revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     max_create_rev: i64,
 
     /// Smallest modification revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     min_mod_rev: i64,
 
     /// Largest modification revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     max_mod_rev: i64,
 
     /// Stream the response in chunks
     #[arg(long)]
     stream: bool,
-}
-
-fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl Args {
@@ -122,10 +118,7 @@ impl Args {
         let reply = if stream {
             session.client.call(Retry::Idempotent, request, streamed).await?
         } else {
-            session
-                .client
-                .call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await)
-                .await?
+            call!(session.client, Idempotent, kv.range(request)).await?
         };
         if is_ours && count_only {
             return output.result(&reply.count.to_string(), row!["count" => reply.count]);
@@ -147,20 +140,21 @@ impl Args {
     /// # Errors
     /// Wrong arguments: exit code 128. An unknown order, target or consistency: 4.
     pub(crate) fn request(self) -> Result<RangeRequest, CliError> {
-        let (key, range_end) = {
-            if self.keys_only && self.count_only && !self.args.is_empty() && !(self.prefix && self.from_key) {
-                let text = "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
-                return Err(CliError::bad_args(text));
-            }
-            key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?
-        };
+        if self.keys_only && self.count_only && !self.args.is_empty() && !(self.prefix && self.from_key) {
+            let text = "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
+            return Err(CliError::bad_args(text));
+        }
+        let (key, range_end) = key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
+        let (order, target) = (sort_order(&self.order)?, sort_target(&self.sort_by)?);
+        // Keys are stored in ascending order, and a request with a sort order cannot be streamed.
+        let order = if (order, target) == (SortOrder::Ascend, SortTarget::Key) { SortOrder::None } else { order };
         Ok(RangeRequest {
             key,
             range_end,
             limit: self.limit,
             revision: self.rev.max(0),
-            sort_order: sort_order(&self.order)?.into(),
-            sort_target: sort_target(&self.sort_by)?.into(),
+            sort_order: order.into(),
+            sort_target: target.into(),
             serializable: serializable(&self.consistency)?,
             keys_only: self.keys_only,
             count_only: self.count_only,
@@ -168,8 +162,7 @@ impl Args {
             max_mod_revision: self.max_mod_rev,
             min_create_revision: self.min_create_rev,
             max_create_revision: self.max_create_rev,
-        }
-        .in_plain_order())
+        })
     }
 }
 
@@ -188,21 +181,6 @@ fn columns(kv: &KeyValue, keys_only: bool, is_brief: bool) -> Row<'static> {
         _ => !is_brief,
     });
     row
-}
-
-trait PlainOrder {
-    /// Removes a sort order that is the default. Keys are stored in ascending order, and a request
-    /// with a sort order cannot be streamed.
-    fn in_plain_order(self) -> Self;
-}
-
-impl PlainOrder for RangeRequest {
-    fn in_plain_order(mut self) -> Self {
-        if self.sort_target() == SortTarget::Key && self.sort_order() == SortOrder::Ascend {
-            self.set_sort_order(SortOrder::None);
-        }
-        self
-    }
 }
 
 /// Whether a consistency level, given by its letter, is serializable.

@@ -6,7 +6,7 @@ use super::support::{
     context::{Context, Session},
     coordination::{self, Lease},
     error::{CliError, Kind, note},
-    gotext::{NumberError, parse_int, quote},
+    gotext::{flag_int, quote},
     key,
     output::{self, Format, Reply},
     personality::Personality,
@@ -50,16 +50,12 @@ pub(crate) struct Args {
     args: Vec<OsString>,
 
     /// Time to live of the lock's lease, in seconds
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = number)]
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = flag_int)]
     ttl: i64,
 
     /// Provide a fencing token and a compare for guarded writes
     #[arg(long, help_heading = extensions::HEADING)]
     fenced: bool,
-}
-
-fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl Args {

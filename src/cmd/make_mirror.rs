@@ -10,19 +10,16 @@ use quorate_proto::{
     mvccpb::{Event, KeyValue, event::EventType},
 };
 
-use super::{
-    snapshot::restore::number,
-    support::{
-        args::global::Global,
-        client::{Client, Retry, RpcError},
-        context::Context,
-        error::{CliError, Kind, note},
-        gotext::parse_bool,
-        key,
-        keys::{requests::with_prefix, ttl},
-        output, rpc_error,
-        watcher::{Watch, Watcher},
-    },
+use super::support::{
+    args::global::Global,
+    client::{Client, RpcError, call},
+    context::Context,
+    error::{CliError, Kind, note},
+    gotext::{flag_int, parse_bool},
+    key,
+    keys::{requests::with_prefix, ttl},
+    output, rpc_error,
+    watcher::{Watch, Watcher},
 };
 
 /// Keys that the first copy reads at a time.
@@ -51,7 +48,7 @@ pub(crate) struct Args {
     prefix: OsString,
 
     /// Skip the first copy, and begin with the changes of this revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     rev: i64,
 
     /// Most operations in a transaction at the destination; 0 for no limit
@@ -151,10 +148,7 @@ impl Mirror {
         let (key, range_end) = key::open_range(self.prefix.clone(), true, false);
         let mut request = RangeRequest { key, range_end, limit: PAGE_KEYS, ..RangeRequest::default() };
         loop {
-            let read = self.source.call_until(None, Retry::Idempotent, request.clone(), async |connection, request| {
-                connection.kv().range(request).await
-            });
-            let page = read.await?;
+            let page = call!(self.source, Idempotent, kv.range(request.clone()), until = None).await?;
             if request.revision == 0 {
                 request.revision = page.header.unwrap_or_default().revision;
             }
@@ -203,10 +197,7 @@ impl Mirror {
             let request = TxnRequest { success: part.to_vec(), ..TxnRequest::default() };
             // A write is sent at most once. Otherwise a delayed first attempt could overwrite a
             // later change.
-            let write = || {
-                self.destination
-                    .call_until(None, Retry::AtMostOnce, request.clone(), async |to, request| to.kv().txn(request).await)
-            };
+            let write = || call!(self.destination, AtMostOnce, kv.txn(request.clone()), until = None);
             while let Err(error) = write().await {
                 // Only connecting has a deadline, so nothing was sent.
                 let RpcError::Deadline { .. } = error else { return Err(error.into()) };

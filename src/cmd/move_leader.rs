@@ -4,7 +4,7 @@ use super::{
     member,
     support::{
         args::extensions,
-        client::{Client, Retry},
+        client::{Client, call},
         context::Context,
         error::{CliError, Kind},
         gotext::parse_uint,
@@ -34,31 +34,20 @@ impl Args {
         let to = parse_uint(&key::text(target), 16).map_err(|error| CliError::caused(Kind::BadArgs, error))?;
         let output = context.output()?;
         if self.dry_run {
-            return describe(context, to).await;
+            return member::print_step(context, |view| member::move_leader_plan(view, to)).await;
         }
         // Only the leader can transfer leadership, so it must be one of the endpoints.
         for endpoint in &context.global.endpoints {
             let client = Client::for_endpoint(&context.global, endpoint)?;
-            let status = client
-                .call(Retry::Idempotent, StatusRequest {}, async |connection, request| {
-                    connection.maintenance().status(request).await
-                })
-                .await?;
+            let status = call!(client, Idempotent, maintenance.status(StatusRequest {})).await?;
             let from = status.leader;
             if status.header.unwrap_or_default().member_id == from {
                 let request = MoveLeaderRequest { target_id: to };
-                let rpc = client.call(Retry::Idempotent, request, async |connection, request| {
-                    connection.maintenance().move_leader(request).await
-                });
-                return output.print(Reply::MoveLeader { from, to, reply: &rpc.await? });
+                let reply = call!(client, Idempotent, maintenance.move_leader(request)).await?;
+                return output.print(Reply::MoveLeader { from, to, reply: &reply });
             }
         }
         let given = context.global.endpoints.join(" ");
         Err(CliError::bad_args(format!("no leader endpoint given at [{given}]")))
     }
-}
-
-async fn describe(context: &Context, to: u64) -> Result<(), CliError> {
-    let steps = [member::move_leader_plan(context, to).await?];
-    context.output()?.print(Reply::Plan(&steps))
 }

@@ -2,10 +2,10 @@
 
 use super::support::{
     args::extensions,
-    client::{Client, Retry},
+    client::{Client, call},
     context::{Context, Session},
     error::CliError,
-    gotext::{NumberError, parse_int},
+    gotext::{flag_int, parse_int},
     key::bytes,
     keys::requests,
     output::{Cell, Reply, row},
@@ -48,7 +48,7 @@ pub(crate) struct Args {
     ignore_lease: bool,
 
     /// Delete the key after this many seconds, using a new lease whose id is printed
-    #[arg(long, help_heading = extensions::HEADING, value_name = "SECONDS", value_parser = seconds, conflicts_with_all = ["lease", "ignore_lease"])]
+    #[arg(long, help_heading = extensions::HEADING, value_name = "SECONDS", value_parser = flag_int, conflicts_with_all = ["lease", "ignore_lease"])]
     ttl: Option<i64>,
 
     /// Read the value from a file
@@ -58,10 +58,6 @@ pub(crate) struct Args {
     /// Show the old and the new value, and write nothing
     #[arg(long, help_heading = extensions::HEADING)]
     dry_run: bool,
-}
-
-fn seconds(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl Args {
@@ -76,9 +72,7 @@ impl Args {
             return show_change(&session, request).await;
         }
         if let Some(ttl) = ttl {
-            let grant = session.client.call(Retry::Idempotent, LeaseGrantRequest { ttl, id: 0 }, async |connection, request| {
-                connection.lease().lease_grant(request).await
-            });
+            let grant = call!(session.client, Idempotent, lease.lease_grant(LeaseGrantRequest { ttl, id: 0 }));
             let granted =
                 grant.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
             if context.global.output.is_none() {
@@ -87,8 +81,7 @@ impl Args {
             request.lease = granted.id;
         }
         let lease = request.lease;
-        let put = session.client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().put(request).await);
-        match put.await {
+        match call!(session.client, AtMostOnce, kv.put(request)).await {
             Ok(reply) if ttl.is_some() && context.global.output.is_some() => {
                 let previous = reply.prev_kv.map_or(serde_json::Value::Null.into(), |kv| Cell::Value(kv.value));
                 let revision = reply.header.unwrap_or_default().revision;
@@ -156,8 +149,5 @@ async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError>
 /// Revokes the lease of a failed put. If that fails too, the lease expires. So does the key, if the
 /// put succeeded and only its response was lost.
 async fn revoke_lease(client: &Client, id: i64) {
-    let revoke = client.call(Retry::Idempotent, LeaseRevokeRequest { id }, async |connection, request| {
-        connection.lease().lease_revoke(request).await
-    });
-    drop(revoke.await);
+    drop(call!(client, Idempotent, lease.lease_revoke(LeaseRevokeRequest { id })).await);
 }

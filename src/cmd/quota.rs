@@ -1,7 +1,7 @@
 //! `quota`: sets, removes and lists prefix quotas.
 
 use super::support::{
-    client::{Retry, own_call_error},
+    client::{call, own_call_error},
     context::Context,
     error::CliError,
     key,
@@ -40,22 +40,12 @@ impl Verb {
         session.output.check_rows()?;
         let set = async |prefix, keys_max, bytes_max| {
             let quota = Quota { prefix: key::bytes(prefix), keys_max, bytes_max, ..Quota::default() };
-            session
-                .client
-                .call(Retry::AtMostOnce, quota, async |connection, request| connection.storage().set_quota(request).await)
-                .await
+            call!(session.client, AtMostOnce, storage.set_quota(quota)).await
         };
         let reply = match self {
             Self::Set { prefix, bytes, keys } => set(prefix, keys.unwrap_or(0), bytes.unwrap_or(0)).await,
             Self::Remove { prefix } => set(prefix, 0, 0).await,
-            Self::List => {
-                session
-                    .client
-                    .call(Retry::Idempotent, ListQuotasRequest {}, async |connection, request| {
-                        connection.storage().list_quotas(request).await
-                    })
-                    .await
-            }
+            Self::List => call!(session.client, Idempotent, storage.list_quotas(ListQuotasRequest {})).await,
         };
         session.output.rows(&reply.map_err(own_call_error)?.quotas.into_iter().map(to_row).collect::<Vec<_>>())
     }

@@ -1,7 +1,7 @@
 //! `role`: manages roles and their permissions.
 
 use super::support::{
-    client::Retry,
+    client::call,
     context::Context,
     error::CliError,
     key::{bytes, prefix_end, text},
@@ -112,9 +112,8 @@ impl Verb {
                 };
                 let (session, name) = (context.session()?, text(name));
                 let request = AuthRoleAddRequest { name: name.clone() };
-                let rpc = session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().role_add(request).await);
-                let (text, header) = (format!("Role {name} created"), rpc.await?.header);
-                session.output.print(Reply::Auth(AuthReply::Done { text: &text, header: &header }))
+                let header = call!(session.client, AtMostOnce, auth.role_add(request)).await?.header;
+                session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} created"), header: &header }))
             }
             Self::Delete { args } => {
                 let [name] = &args[..] else {
@@ -122,10 +121,8 @@ impl Verb {
                 };
                 let (session, name) = (context.session()?, text(name));
                 let request = AuthRoleDeleteRequest { role: name.clone() };
-                let rpc =
-                    session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().role_delete(request).await);
-                let (text, header) = (format!("Role {name} deleted"), rpc.await?.header);
-                session.output.print(Reply::Auth(AuthReply::Done { text: &text, header: &header }))
+                let header = call!(session.client, AtMostOnce, auth.role_delete(request)).await?.header;
+                session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} deleted"), header: &header }))
             }
             Self::Get { args } => {
                 let [name] = &args[..] else {
@@ -133,17 +130,16 @@ impl Verb {
                 };
                 let (session, name) = (context.session()?, text(name));
                 let request = AuthRoleGetRequest { role: name.clone() };
-                let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().role_get(request).await);
-                session.output.print(Reply::Auth(AuthReply::Role { name: &name, reply: &rpc.await? }))
+                let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
+                session.output.print(Reply::Auth(AuthReply::Role { name: &name, reply: &reply }))
             }
             Self::List { args } => {
                 if !args.is_empty() {
                     return Err(CliError::bad_args("role list command requires no arguments"));
                 }
                 let session = context.session()?;
-                let request = AuthRoleListRequest {};
-                let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().role_list(request).await);
-                session.output.print(Reply::Auth(AuthReply::Roles(&rpc.await?)))
+                let reply = call!(session.client, Idempotent, auth.role_list(AuthRoleListRequest {})).await?;
+                session.output.print(Reply::Auth(AuthReply::Roles(&reply)))
             }
             Self::GrantPermission { args, reach } => grant(context, &args, reach).await,
             Self::RevokePermission { args, reach } => revoke(context, &args, reach).await,
@@ -153,54 +149,39 @@ impl Verb {
 
 async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
     // Further arguments are ignored, as in etcdctl.
-    let [name, kind, keys @ ..] = args else {
-        return Err(wrong_grant());
+    let [name, kind, _, ..] = args else {
+        return Err(CliError::bad_args(
+            "role grant command requires role name, permission type, and key [endkey] as its argument",
+        ));
     };
-    if keys.is_empty() {
-        return Err(wrong_grant());
-    }
     let (name, kind) = (text(name), text(kind));
     let perm_type = Type::from_str_name(&kind.to_ascii_uppercase())
         .ok_or_else(|| CliError::bad_args(format!("invalid permission type: {kind}")))?;
-    let (key, range_end) = reach.range(keys)?;
+    let (key, range_end) = reach.range(&args[2..])?;
     let session = context.session()?;
     let perm = Some(Permission { perm_type: perm_type.into(), key, range_end });
     let request = AuthRoleGrantPermissionRequest { name: name.clone(), perm };
-    let rpc = session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().role_grant_permission(request).await);
-    let (text, header) = (format!("Role {name} updated"), rpc.await?.header);
-    session.output.print(Reply::Auth(AuthReply::Done { text: &text, header: &header }))
-}
-
-fn wrong_grant() -> CliError {
-    CliError::bad_args("role grant command requires role name, permission type, and key [endkey] as its argument")
+    let header = call!(session.client, AtMostOnce, auth.role_grant_permission(request)).await?.header;
+    session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} updated"), header: &header }))
 }
 
 async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
-    let [name, keys @ ..] = args else {
-        return Err(wrong_revocation());
+    let [name, first, ..] = args else {
+        return Err(CliError::bad_args("role revoke-permission command requires role name and key [endkey] as its argument"));
     };
-    if keys.is_empty() {
-        return Err(wrong_revocation());
-    }
     let name = text(name);
-    let (key, range_end) = reach.range(keys)?;
+    let (key, range_end) = reach.range(&args[1..])?;
     let session = context.session()?;
     let request = AuthRoleRevokePermissionRequest { role: name.clone(), key, range_end: range_end.clone() };
-    let rpc =
-        session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().role_revoke_permission(request).await);
-    let header = rpc.await?.header;
+    let header = call!(session.client, AtMostOnce, auth.role_revoke_permission(request)).await?.header;
     let text = if range_end.is_empty() {
-        format!("Permission of key {} is revoked from role {name}", text(&keys[0]))
+        format!("Permission of key {} is revoked from role {name}", text(first))
     } else {
         let mut range = Vec::new();
-        write_range(&mut range, &bytes(keys[0].clone()), &range_end)?;
+        write_range(&mut range, &bytes(first.clone()), &range_end)?;
         format!("Permission of range {} is revoked from role {name}", String::from_utf8_lossy(&range))
     };
     session.output.print(Reply::Auth(AuthReply::Done { text: &text, header: &header }))
-}
-
-fn wrong_revocation() -> CliError {
-    CliError::bad_args("role revoke-permission command requires role name and key [endkey] as its argument")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! `top`: shows the busiest prefixes and clients of each second.
 
 use super::support::{
-    client::{Client, Retry, own_call_error},
+    client::{Client, call, own_call_error},
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, note},
@@ -39,9 +39,7 @@ impl Args {
         let request = ActivityRequest { millis: 1000, depth: self.depth };
         for _ in 0..self.count.unwrap_or(u64::MAX) {
             let output = context.output()?;
-            let calls = clients.iter().map(|client| {
-                client.call(Retry::Idempotent, request, async |connection, request| connection.storage().activity(request).await)
-            });
+            let calls = clients.iter().map(|client| call!(client, Idempotent, storage.activity(request)));
             let (mut replies, mut errors) = (Vec::new(), Vec::new());
             for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
                 match reply {

@@ -1,7 +1,7 @@
 //! `user`: manages users, their passwords and their roles.
 
 use super::support::{
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     key::text,
@@ -102,9 +102,7 @@ impl Verb {
                 };
                 let (session, name) = (context.session()?, text(name));
                 let request = AuthUserDeleteRequest { name: name.clone() };
-                let rpc =
-                    session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().user_delete(request).await);
-                let header = rpc.await?.header;
+                let header = call!(session.client, AtMostOnce, auth.user_delete(request)).await?.header;
                 done(&session.output, &format!("User {name} deleted"), &header)
             }
             Self::List { args } => {
@@ -112,9 +110,8 @@ impl Verb {
                     return Err(CliError::bad_args("user list command requires no arguments"));
                 }
                 let session = context.session()?;
-                let request = AuthUserListRequest {};
-                let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().user_list(request).await);
-                session.output.print(Reply::Auth(AuthReply::Users(&rpc.await?)))
+                let reply = call!(session.client, Idempotent, auth.user_list(AuthUserListRequest {})).await?;
+                session.output.print(Reply::Auth(AuthReply::Users(&reply)))
             }
             Self::Passwd { args, interactive } => {
                 let [name] = &args[..] else {
@@ -126,10 +123,8 @@ impl Verb {
                 let password = new_password(&name, interactive)?;
                 let session = context.session()?;
                 let request = AuthUserChangePasswordRequest { name, password, hashed_password: String::new() };
-                let rpc = session
-                    .client
-                    .call(Retry::AtMostOnce, request, async |to, request| to.auth().user_change_password(request).await);
-                done(&session.output, "Password updated", &rpc.await?.header)
+                let reply = call!(session.client, AtMostOnce, auth.user_change_password(request)).await?;
+                done(&session.output, "Password updated", &reply.header)
             }
             Self::GrantRole { args } => {
                 let [user, role] = &args[..] else {
@@ -137,9 +132,7 @@ impl Verb {
                 };
                 let (session, user, role) = (context.session()?, text(user), text(role));
                 let request = AuthUserGrantRoleRequest { user: user.clone(), role: role.clone() };
-                let rpc =
-                    session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().user_grant_role(request).await);
-                let header = rpc.await?.header;
+                let header = call!(session.client, AtMostOnce, auth.user_grant_role(request)).await?.header;
                 done(&session.output, &format!("Role {role} is granted to user {user}"), &header)
             }
             Self::RevokeRole { args } => {
@@ -148,10 +141,7 @@ impl Verb {
                 };
                 let (session, user, role) = (context.session()?, text(user), text(role));
                 let request = AuthUserRevokeRoleRequest { name: user.clone(), role: role.clone() };
-                let rpc = session
-                    .client
-                    .call(Retry::AtMostOnce, request, async |to, request| to.auth().user_revoke_role(request).await);
-                let header = rpc.await?.header;
+                let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request)).await?.header;
                 done(&session.output, &format!("Role {role} is revoked from user {user}"), &header)
             }
         }
@@ -190,8 +180,7 @@ async fn add(
     let session = context.session()?;
     let options = Some(UserAddOptions { no_password });
     let request = AuthUserAddRequest { name: name.clone(), password, options, hashed_password: String::new() };
-    let rpc = session.client.call(Retry::AtMostOnce, request, async |to, request| to.auth().user_add(request).await);
-    let header = rpc.await?.header;
+    let header = call!(session.client, AtMostOnce, auth.user_add(request)).await?.header;
     done(&session.output, &format!("User {name} created"), &header)
 }
 
@@ -201,8 +190,7 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
     };
     let (session, name) = (context.session()?, text(name));
     let request = AuthUserGetRequest { name: name.clone() };
-    let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().user_get(request).await);
-    let reply = rpc.await?;
+    let reply = call!(session.client, Idempotent, auth.user_get(request)).await?;
     if !detail {
         return session.output.print(Reply::Auth(AuthReply::User { name: &name, reply: &reply }));
     }
@@ -210,8 +198,8 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
     for role in &reply.roles {
         session.output.remark("")?;
         let request = AuthRoleGetRequest { role: role.clone() };
-        let rpc = session.client.call(Retry::Idempotent, request, async |to, request| to.auth().role_get(request).await);
-        session.output.print(Reply::Auth(AuthReply::Role { name: role, reply: &rpc.await? }))?;
+        let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
+        session.output.print(Reply::Auth(AuthReply::Role { name: role, reply: &reply }))?;
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! `alarm disarm`: deactivates all alarms, one by one.
 
 use super::alarms;
-use crate::cmd::support::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply};
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
 /// Disarm all alarms
@@ -23,9 +23,7 @@ impl Args {
         let mut disarmed = AlarmResponse::default();
         for alarm in alarms(&session.client, deadline).await?.alarms {
             let request = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id: alarm.member_id, alarm: alarm.alarm };
-            let rpc = session.client.call_until(Some(deadline), Retry::Idempotent, request, async |connection, request| {
-                connection.maintenance().alarm(request).await
-            });
+            let rpc = call!(session.client, Idempotent, maintenance.alarm(request), until = Some(deadline));
             disarmed.alarms.extend(rpc.await?.alarms);
         }
         session.output.print(Reply::Alarm(&disarmed))

@@ -2,7 +2,7 @@
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, Retry, RpcError},
+    client::{Client, RpcError, call},
     context::Context,
     error::CliError,
     output::Reply,
@@ -31,9 +31,5 @@ impl Args {
 /// Fetches the alarms of all members.
 pub(crate) async fn alarms(client: &Client, deadline: Instant) -> Result<AlarmResponse, RpcError> {
     let request = AlarmRequest { action: AlarmAction::Get.into(), member_id: 0, alarm: AlarmType::None.into() };
-    client
-        .call_until(Some(deadline), Retry::Idempotent, request, async |connection, request| {
-            connection.maintenance().alarm(request).await
-        })
-        .await
+    call!(client, Idempotent, maintenance.alarm(request), until = Some(deadline)).await
 }

@@ -18,7 +18,7 @@ use quorate_proto::mvccpb::KeyValue;
 
 use crate::cmd::support::{
     backup::path_of,
-    client::{Client, Retry},
+    client::{Client, call},
     context::Session,
     error::{CliError, Kind, note},
     gotext::quote,
@@ -163,12 +163,11 @@ impl Writer<'_> {
             return Ok(*lease);
         }
         let request = LeaseTimeToLiveRequest { id, keys: false };
-        let left = self.client.call(Retry::Idempotent, request, async |to, request| to.lease().lease_time_to_live(request).await);
-        let lease = if left.await?.ttl > 0 {
+        let lease = if call!(self.client, Idempotent, lease.lease_time_to_live(request)).await?.ttl > 0 {
             id
         } else {
             let request = LeaseGrantRequest { id: 0, ttl };
-            self.client.call(Retry::Idempotent, request, async |to, request| to.lease().lease_grant(request).await).await?.id
+            call!(self.client, Idempotent, lease.lease_grant(request)).await?.id
         };
         self.leases.insert(id, lease);
         Ok(lease)

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::cmd::support::{
     error::CliError,
-    output::{self, Layout, Output},
+    output::{self, Layout, Output, ReportFormat},
 };
 use quorate_core::{
     clock,
@@ -49,7 +49,7 @@ pub(crate) struct Args {
 
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_enum, default_value = "simple")]
-    write_out: Format,
+    write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
     output: Option<Layout>,
@@ -81,8 +81,8 @@ impl Args {
         let report = check(&request, now);
         match self.write_out {
             _ if let Some(layout) = self.output => Output::in_layout(layout).document(&to_json(&report, now.cast_signed()))?,
-            Format::Simple => output::line(text(&report, now.cast_signed()).trim_end())?,
-            Format::Json => output::line(&to_json(&report, now.cast_signed()).to_string())?,
+            ReportFormat::Simple => output::line(text(&report, now.cast_signed()).trim_end())?,
+            ReportFormat::Json => output::line(&to_json(&report, now.cast_signed()).to_string())?,
         }
         Ok(if report.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
@@ -158,11 +158,4 @@ fn to_json(report: &Report, now: i64) -> Value {
         })
         .collect();
     json!({"ok": report.is_ok(), "certificates": certificates, "expiries": expiries, "findings": findings})
-}
-
-/// Output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Format {
-    Simple,
-    Json,
 }

@@ -7,7 +7,7 @@ use crate::cmd::{
             command_line::{self, Line},
             operands::{Operand, operand},
         },
-        client::{Client, Retry},
+        client::{Client, call},
         error::CliError,
         gotext::Hex16,
         keys::children::Children,
@@ -70,7 +70,6 @@ pub(crate) async fn look_up(client: &Client, operand: Operand, base: &[u8], word
 }
 
 async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Result<Vec<String>, CliError> {
-    let retry = Retry::Idempotent;
     Ok(match operand {
         Operand::Key | Operand::Prefix => {
             let mut children = Children::of(client, [base, word.as_bytes()].concat().into(), 0).await?;
@@ -87,20 +86,15 @@ async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Re
             names
         }
         Operand::Member => {
-            let rpc =
-                client.call(retry, MemberListRequest::default(), async |to, request| to.cluster().member_list(request).await);
+            let rpc = call!(client, Idempotent, cluster.member_list(MemberListRequest::default()));
             rpc.await?.members.iter().map(|member| format!("{:x}", member.id)).collect()
         }
         Operand::Lease => {
-            let rpc = client.call(retry, LeaseLeasesRequest {}, async |to, request| to.lease().lease_leases(request).await);
+            let rpc = call!(client, Idempotent, lease.lease_leases(LeaseLeasesRequest {}));
             rpc.await?.leases.iter().map(|lease| Hex16(lease.id).to_string()).collect()
         }
-        Operand::User => {
-            client.call(retry, AuthUserListRequest {}, async |to, request| to.auth().user_list(request).await).await?.users
-        }
-        Operand::Role => {
-            client.call(retry, AuthRoleListRequest {}, async |to, request| to.auth().role_list(request).await).await?.roles
-        }
+        Operand::User => call!(client, Idempotent, auth.user_list(AuthUserListRequest {})).await?.users,
+        Operand::Role => call!(client, Idempotent, auth.role_list(AuthRoleListRequest {})).await?.roles,
     })
 }
 

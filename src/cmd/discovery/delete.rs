@@ -1,9 +1,9 @@
 //! `discovery delete`.
 
 use super::token::{TokenArg, TokenSession};
-use crate::cmd::support::{client::Retry, context::Context, error::CliError, output};
+use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output};
 use quorate_core::startup::discovery::registry;
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response};
+use quorate_proto::etcdserverpb::{DeleteRangeRequest, request_op::Request, response_op::Response};
 
 /// Delete a token and its member registrations
 ///
@@ -24,10 +24,8 @@ impl Args {
         let size = DeleteRangeRequest { key: registry::size_key(token), ..DeleteRangeRequest::default() };
         let members =
             DeleteRangeRequest { range_end: registry::range_end(&members), key: members.into(), ..DeleteRangeRequest::default() };
-        let success = [size, members].map(|range| RequestOp { request: Some(Request::RequestDeleteRange(range)) }).into();
-        let request = TxnRequest { success, ..TxnRequest::default() };
-        let rpc = session.client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().txn(request).await);
-        let answers = rpc.await?.responses;
+        let answers =
+            run_if(&session.client, Vec::new(), [size, members].map(Request::RequestDeleteRange).into()).await?.responses;
         let was_there = |response| matches!(response, Some(Response::ResponseDeleteRange(range)) if range.deleted > 0);
         if !answers.into_iter().any(|answer| was_there(answer.response)) {
             return Err(opened.unknown());

@@ -2,14 +2,14 @@
 
 use super::token::check_token;
 use crate::cmd::support::{
-    client::Retry,
     context::Context,
     error::{CliError, Kind},
+    keys::requests::run_if,
     output,
 };
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{
-    Compare, PutRequest, RequestOp, TxnRequest,
+    Compare, PutRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},
     request_op,
 };
@@ -47,13 +47,7 @@ impl Args {
             ..Compare::default()
         };
         let put = PutRequest { key, value: self.size.to_string().into(), ..PutRequest::default() };
-        let request = TxnRequest {
-            compare: vec![is_unused],
-            success: vec![RequestOp { request: Some(request_op::Request::RequestPut(put)) }],
-            failure: Vec::new(),
-        };
-        let rpc = session.client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().txn(request).await);
-        if !rpc.await?.succeeded {
+        if !run_if(&session.client, vec![is_unused], vec![request_op::Request::RequestPut(put)]).await?.succeeded {
             return Err(CliError::new(Kind::General, format!("the discovery token {token} is in use already"))
                 .hint(format!("Inspect it with quorate discovery show {token}, or leave out --token to get a new one")));
         }

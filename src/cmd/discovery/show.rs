@@ -2,7 +2,7 @@
 
 use super::token::{TokenArg, TokenSession};
 use crate::cmd::support::{
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     output,
@@ -27,9 +27,7 @@ impl Args {
         // One read, so that size and members are consistent.
         let prefix = registry::token_prefix(token);
         let request = RangeRequest { range_end: registry::range_end(&prefix), key: prefix.into(), ..RangeRequest::default() };
-        let rpc =
-            session.client.call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await);
-        let reply = rpc.await?;
+        let reply = call!(session.client, Idempotent, kv.range(request)).await?;
         let size_key = registry::size_key(token);
         let Some(size) = reply.kvs.iter().find(|kv| kv.key == size_key) else {
             return Err(opened.unknown().hint("Make one with quorate discovery new --size=N"));

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::cmd::support::{
     args::global::Global,
-    client::{Client, Retry, fetch_page},
+    client::{Client, call, fetch_page},
     cluster::view::{MemberStatus, MemberView, View},
 };
 use quorate_core::{clock, security::tls::connect::Connector};
@@ -91,18 +91,14 @@ pub(crate) async fn member(client: &Client, global: &Global, view: &View, member
 pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
     // After a linearizable read, a member has each revision that another one had before, unless their data differs.
     let read = RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
-    let reads = members
-        .iter()
-        .map(|(client, _)| client.call(Retry::AtMostOnce, read.clone(), async |to, read| to.kv().range(read).await));
+    let reads = members.iter().map(|(client, _)| call!(client, AtMostOnce, kv.range(read.clone())));
     let are_current = join_all(reads).await.iter().all(Result::is_ok);
     let revisions = members.iter().map(|(_, facts)| facts.status.revision);
     let revision = if are_current { revisions.max() } else { revisions.min() }.unwrap_or(0);
     let ask = async |revision| {
         let hashing = members.iter().map(async |(client, _)| {
             let deadline = Some(client.deadline() + HASH_TIME);
-            let hash = client.call_until(deadline, Retry::AtMostOnce, HashKvRequest { revision }, async |connection, request| {
-                connection.maintenance().hash_kv(request).await
-            });
+            let hash = call!(client, AtMostOnce, maintenance.hash_kv(HashKvRequest { revision }), until = deadline);
             let hash = hash.await.map_err(|error| error.to_string())?;
             let hash_revision = if revision == 0 { hash.header.unwrap_or_default().revision } else { revision };
             Ok::<_, String>(HashKvResponse { hash_revision, ..hash })

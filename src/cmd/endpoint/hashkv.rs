@@ -2,11 +2,11 @@
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, Retry},
+    client::{Client, call},
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, note},
-    gotext::{NumberError, parse_int},
+    gotext::flag_int,
     output::Reply,
 };
 use quorate_proto::etcdserverpb::HashKvRequest;
@@ -16,15 +16,11 @@ use quorate_proto::etcdserverpb::HashKvRequest;
 #[command(override_usage = "quorate endpoint hashkv [options]")]
 pub(crate) struct Args {
     /// Newest revision to hash, 0 for the current revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     rev: i64,
 
     #[command(flatten)]
     unused: UnusedArgs,
-}
-
-fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl Args {
@@ -35,9 +31,7 @@ impl Args {
         for endpoint in endpoints(context, cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             let request = HashKvRequest { revision: self.rev };
-            let rpc = client
-                .call(Retry::Idempotent, request, async |connection, request| connection.maintenance().hash_kv(request).await);
-            match rpc.await {
+            match call!(client, Idempotent, maintenance.hash_kv(request)).await {
                 Ok(reply) => list.push((endpoint, reply)),
                 Err(error) => {
                     note(format_args!("Failed to get the hash of endpoint {endpoint} ({error})"));

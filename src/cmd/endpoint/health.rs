@@ -5,7 +5,7 @@ use crate::cmd::{
     alarm::alarms,
     support::{
         args::unused_args::UnusedArgs,
-        client::{Client, Retry},
+        client::{Client, call},
         cluster::endpoints::endpoints,
         context::Context,
         error::{CliError, Kind},
@@ -49,9 +49,7 @@ async fn check(client: &Client, endpoint: String) -> Health {
     let start = Instant::now();
     // The key need not exist. A refusal for lack of permission also needs the quorum.
     let request = RangeRequest { key: "health".into(), ..Default::default() };
-    let read = client
-        .call_until(Some(deadline), Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await);
-    let read = read.await;
+    let read = call!(client, Idempotent, kv.range(request), until = Some(deadline)).await;
     let took = format_duration(start.elapsed());
     let error = match read {
         Err(error) if error.code() != Code::PermissionDenied => Some(error.to_string()),

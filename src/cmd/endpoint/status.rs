@@ -2,7 +2,7 @@
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, Retry},
+    client::{Client, call},
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
@@ -28,10 +28,7 @@ impl Args {
         let mut failed = false;
         for endpoint in endpoints(context, cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
-            let rpc = client.call(Retry::Idempotent, StatusRequest {}, async |connection, request| {
-                connection.maintenance().status(request).await
-            });
-            match rpc.await {
+            match call!(client, Idempotent, maintenance.status(StatusRequest {})).await {
                 Ok(status) => list.push((endpoint, status)),
                 Err(error) => {
                     note(format_args!("Failed to get the status of endpoint {endpoint} ({error})"));

@@ -1,6 +1,6 @@
 //! `lease grant`.
 
-use crate::cmd::support::{client::Retry, context::Context, error::CliError, gotext::parse_int, key, output::Reply};
+use crate::cmd::support::{client::call, context::Context, error::CliError, gotext::parse_int, key, output::Reply};
 use quorate_proto::etcdserverpb::LeaseGrantRequest;
 use std::ffi::OsString;
 
@@ -19,9 +19,7 @@ impl Args {
         let ttl = parse_int(&key::text(ttl), 10).map_err(|error| CliError::bad_args(format!("bad TTL ({error})")))?;
         let session = context.session()?;
         let request = LeaseGrantRequest { ttl, id: 0 };
-        let rpc = session
-            .client
-            .call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_grant(request).await);
+        let rpc = call!(session.client, Idempotent, lease.lease_grant(request));
         let reply = rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
         session.output.print(Reply::LeaseGrant(&reply))
     }

@@ -2,7 +2,7 @@
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     output::Reply,
@@ -20,9 +20,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
-        let rpc = session.client.call(Retry::Idempotent, LeaseLeasesRequest {}, async |connection, request| {
-            connection.lease().lease_leases(request).await
-        });
+        let rpc = call!(session.client, Idempotent, lease.lease_leases(LeaseLeasesRequest {}));
         let reply = rpc.await.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
         session.output.print(Reply::LeaseList(&reply))
     }

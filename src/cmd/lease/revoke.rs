@@ -1,7 +1,7 @@
 //! `lease revoke`.
 
 use super::id::lease_id;
-use crate::cmd::support::{client::Retry, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{client::call, context::Context, error::CliError, output::Reply};
 use quorate_proto::etcdserverpb::LeaseRevokeRequest;
 use std::ffi::OsString;
 
@@ -20,9 +20,7 @@ impl Args {
         let id = lease_id(id)?;
         let session = context.session()?;
         let request = LeaseRevokeRequest { id };
-        let rpc = session
-            .client
-            .call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_revoke(request).await);
+        let rpc = call!(session.client, Idempotent, lease.lease_revoke(request));
         let reply =
             rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to revoke lease ({text})")))?;
         session.output.print(Reply::LeaseRevoke { id, reply: &reply })

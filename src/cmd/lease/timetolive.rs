@@ -2,7 +2,7 @@
 
 use super::id::lease_id;
 use crate::cmd::support::{
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     output::Reply,
@@ -30,9 +30,7 @@ impl Args {
         };
         let request = LeaseTimeToLiveRequest { id: lease_id(id)?, keys: self.keys };
         let session = context.session()?;
-        let rpc = session
-            .client
-            .call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_time_to_live(request).await);
+        let rpc = call!(session.client, Idempotent, lease.lease_time_to_live(request));
         let reply = rpc.await.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
         session.output.print(Reply::LeaseTimeToLive { reply: &reply, keys: self.keys })
     }

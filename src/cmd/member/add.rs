@@ -7,8 +7,8 @@ use super::{
 };
 use crate::cmd::support::{
     args::extensions,
-    client::Retry,
-    cluster::status::StatusCollector,
+    client::call,
+    cluster::view::View,
     context::Context,
     error::CliError,
     gotext::parse_duration,
@@ -66,21 +66,16 @@ impl Args {
             return guided::run(context, options, |_| Ok(Goal::Add(new))).await;
         }
         if self.dry_run {
-            return self.describe(context, &name, &urls).await;
+            return guided::print_step(context, |view| self.describe(view, &name, &urls)).await;
         }
         let request = MemberAddRequest { peer_ur_ls: urls, is_learner: self.learner };
         let session = context.session()?;
-        let rpc = session
-            .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.cluster().member_add(request).await);
-        session.output.print(Reply::MemberAdd { name: &name, peer_urls: &self.peer_urls, reply: &rpc.await? })
+        let reply = call!(session.client, AtMostOnce, cluster.member_add(request)).await?;
+        session.output.print(Reply::MemberAdd { name: &name, peer_urls: &self.peer_urls, reply: &reply })
     }
 
-    /// Prints what the plain command would do.
-    async fn describe(&self, context: &Context, name: &str, urls: &[String]) -> Result<(), CliError> {
-        let output = context.output()?;
-        guided::check_format(output.format(), true)?;
-        let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
+    /// Describes what the plain command would do.
+    fn describe(&self, view: &View, name: &str, urls: &[String]) -> Result<PlanStep, CliError> {
         if let Some(other) = view.members.iter().find(|member| member.peer_urls.iter().any(|url| urls.contains(url))) {
             let text = format!("member {} has these peer URLs already", other.title());
             return Err(CliError::new(crate::cmd::support::error::Kind::General, text));
@@ -95,7 +90,7 @@ impl Args {
         if !after.has_quorum() {
             text.push_str("; until it has been started nothing can be written (add --wait avoids that)");
         }
-        output.print(Reply::Plan(&[PlanStep { step, text, before: describe::votes(before), after: describe::votes(after) }]))
+        Ok(PlanStep { step, text, before: describe::votes(before), after: describe::votes(after) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Describes steps as text, with the votes before and after: for progress on stderr and for dry
 //! runs.
 
-use super::plan::{Goal, NewMember, Obstacle, Step, UNASSIGNED_ID, after, plan};
+use super::plan::{Goal, Obstacle, Step, UNASSIGNED_ID, after, plan};
 use crate::cmd::support::{
     cluster::view::{MemberView, View, VoteCount},
     output::{PlanStep, Votes},
@@ -13,21 +13,13 @@ const STEPS_MAX: usize = 32;
 
 /// Name and id of a member.
 pub(crate) fn who(view: &View, goal: &Goal, id: u64) -> String {
-    match (view.get(id), new_member(goal)) {
+    match (view.get(id), goal.new_member()) {
         (Some(member), Some(new)) if member.peer_urls == new.peer_urls && member.id == UNASSIGNED_ID => new.name.clone(),
         (Some(member), Some(new)) if !member.is_started() && member.peer_urls == new.peer_urls => {
             format!("{} ({id:x})", new.name)
         }
         (Some(member), _) => member.title(),
         (None, _) => format!("{id:x}"),
-    }
-}
-
-/// The member that a goal adds.
-pub(crate) fn new_member(goal: &Goal) -> Option<&NewMember> {
-    match goal {
-        Goal::Add(new) | Goal::Replace { new, .. } => Some(new),
-        Goal::Remove { .. } => None,
     }
 }
 
@@ -55,7 +47,7 @@ pub(crate) fn step(view: &View, goal: &Goal, step: Step) -> String {
     let because = |id| view.get(id).and_then(|member| view.problem(member)).map(|why| format!(": {why}")).unwrap_or_default();
     match step {
         Step::AddLearner => {
-            let new = new_member(goal).map(|new| format!("{} at {} ", new.name, new.peer_urls.join(",")));
+            let new = goal.new_member().map(|new| format!("{} at {} ", new.name, new.peer_urls.join(",")));
             format!("add {}as a learner, which does not vote: {}", new.unwrap_or_default(), view.tally())
         }
         Step::AwaitStart(id) => format!("wait until {} has been started", who(id)),

@@ -14,7 +14,7 @@ use super::{
     plan::{Goal, Obstacle, Step, after, plan},
 };
 use crate::cmd::support::{
-    client::{Client, Retry, RpcError},
+    client::{Client, RpcError, call},
     cluster::{
         status::{ClusterStatus, StatusCollector},
         view::View,
@@ -22,16 +22,14 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     gotext::format_duration,
-    output::{Format, Output, Reply},
+    output::{Format, Output, PlanStep, Reply, unsupported},
+    signals::Signals,
 };
 use quorate_proto::etcdserverpb::{
     Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
 };
 use std::{mem::discriminant, time::Duration};
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 /// Pause between two status requests while waiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -109,8 +107,19 @@ pub(crate) async fn first_status(collector: &mut StatusCollector) -> Result<Clus
     }
 }
 
+/// Prints the dry run of a change that has one step. `plan` describes it for the present cluster.
+pub(crate) async fn print_step(
+    context: &Context,
+    plan: impl FnOnce(&View) -> Result<PlanStep, CliError>,
+) -> Result<(), CliError> {
+    let output = context.output()?;
+    check_format(output.format(), true)?;
+    let view = first_status(&mut StatusCollector::new(context)?).await?.view;
+    output.print(Reply::Plan(&[plan(&view)?]))
+}
+
 /// Refuses formats that cannot print the results, before anything is changed.
-pub(crate) fn check_format(format: Format, dry_run: bool) -> Result<(), CliError> {
+fn check_format(format: Format, dry_run: bool) -> Result<(), CliError> {
     let name = match format {
         Format::Simple | Format::Json => return Ok(()),
         Format::Protobuf if !dry_run => return Ok(()),
@@ -118,7 +127,7 @@ pub(crate) fn check_format(format: Format, dry_run: bool) -> Result<(), CliError
         Format::Fields => "fields",
         Format::Table => "table",
     };
-    Err(CliError::new(Kind::Unsupported, format!("{name} not supported as output format")))
+    Err(unsupported(name))
 }
 
 fn dry_run(output: &Output, view: &View, goal: &Goal) -> Result<(), CliError> {
@@ -131,11 +140,7 @@ fn dry_run(output: &Output, view: &View, goal: &Goal) -> Result<(), CliError> {
 }
 
 async fn interruption() -> Result<(), CliError> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-    }
+    Signals::next().await?;
     Err(CliError::new(Kind::Interrupted, "interrupted").hint(RUN_AGAIN))
 }
 
@@ -215,35 +220,24 @@ impl GuidedChange {
     /// next status shows whether they are over.
     async fn execute(&mut self, cluster: &ClusterStatus, step: Step) -> Result<bool, StepError> {
         let client = self.collector.client();
+        let failed = |error| call_failed(client, error);
         match step {
             Step::AddLearner => {
-                let new = describe::new_member(&self.goal).expect("only a goal with a new member has this step");
+                let new = self.goal.new_member().expect("only a goal with a new member has this step");
                 let (name, urls) = (new.name.clone(), new.peer_urls.clone());
                 let request = MemberAddRequest { peer_ur_ls: urls, is_learner: true };
-                let reply = client
-                    .call(Retry::AtMostOnce, request, async |connection, request| connection.cluster().member_add(request).await)
-                    .await
-                    .map_err(|error| call_failed(client, error))?;
+                let reply = call!(client, AtMostOnce, cluster.member_add(request)).await.map_err(failed)?;
                 let peer_urls = &self.options.peer_urls;
                 self.output.print(Reply::MemberAdd { name: &name, peer_urls, reply: &reply })?;
                 self.settings_printed = true;
             }
             Step::Promote(id) => {
-                let reply = client
-                    .call(Retry::AtMostOnce, MemberPromoteRequest { id }, async |connection, request| {
-                        connection.cluster().member_promote(request).await
-                    })
-                    .await
-                    .map_err(|error| call_failed(client, error))?;
+                let reply =
+                    call!(client, AtMostOnce, cluster.member_promote(MemberPromoteRequest { id })).await.map_err(failed)?;
                 self.output.print(Reply::MemberPromote { id, reply: &reply })?;
             }
             Step::Remove(id) => {
-                let reply = client
-                    .call(Retry::AtMostOnce, MemberRemoveRequest { id }, async |connection, request| {
-                        connection.cluster().member_remove(request).await
-                    })
-                    .await
-                    .map_err(|error| call_failed(client, error))?;
+                let reply = call!(client, AtMostOnce, cluster.member_remove(MemberRemoveRequest { id })).await.map_err(failed)?;
                 self.output.print(Reply::MemberRemove { id, reply: &reply })?;
             }
             Step::MoveLeader { from, to } => {
@@ -254,12 +248,7 @@ impl GuidedChange {
                 let Some(status) = status else { return Ok(false) };
                 let leader = self.collector.client_of(&status.endpoint).map_err(StepError::Output)?;
                 let request = MoveLeaderRequest { target_id: to };
-                leader
-                    .call(Retry::AtMostOnce, request, async |connection, request| {
-                        connection.maintenance().move_leader(request).await
-                    })
-                    .await
-                    .map_err(StepError::Rpc)?;
+                call!(leader, AtMostOnce, maintenance.move_leader(request)).await.map_err(StepError::Rpc)?;
                 return Ok(false);
             }
             Step::ConfirmDown(_)
@@ -292,10 +281,7 @@ impl GuidedChange {
         if fresh {
             note(format_args!("not yet: {text}"));
         }
-        let since = match &self.refusal {
-            Some((since, last)) if *last == text => *since,
-            _ => Instant::now(),
-        };
+        let since = self.refusal.as_ref().filter(|_| !fresh).map_or_else(Instant::now, |(since, _)| *since);
         self.refusal = Some((since, text));
         let lasting = since.elapsed() >= Duration::from_secs(UNHEALTHY_FOR_SECS);
         match failures::classify(&error) {
@@ -336,7 +322,7 @@ impl GuidedChange {
         self.settings_printed = true;
         let MemberListResponse { header, members } = cluster.reply.clone();
         let member = members.iter().find(|member| member.id == id).cloned();
-        let name = describe::new_member(&self.goal).map(|new| new.name.clone()).unwrap_or_default();
+        let name = self.goal.new_member().map(|new| new.name.clone()).unwrap_or_default();
         let reply = MemberAddResponse { header, member, members };
         self.output.print(Reply::MemberAwaitingStart { name: &name, peer_urls: &self.options.peer_urls, reply: &reply })
     }

@@ -4,7 +4,7 @@ use crate::cmd::{
     get::serializable,
     support::{
         args::{extensions, unused_args::UnusedArgs},
-        client::Retry,
+        client::call,
         cluster::status::{ClusterStatus, StatusCollector},
         context::Context,
         error::{CliError, note},
@@ -43,10 +43,8 @@ impl Args {
         }
         let request = MemberListRequest { linearizable };
         let session = context.session()?;
-        let rpc = session
-            .client
-            .call(Retry::Idempotent, request, async |connection, request| connection.cluster().member_list(request).await);
-        session.output.print(Reply::MemberList(&rpc.await?))
+        let reply = call!(session.client, Idempotent, cluster.member_list(request)).await?;
+        session.output.print(Reply::MemberList(&reply))
     }
 }
 

@@ -26,7 +26,10 @@ mod repair;
 mod replace;
 mod update;
 
+pub(crate) use guided::print_step;
+
 use super::support::{
+    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     output::PlanStep,
@@ -62,10 +65,8 @@ impl Verb {
 /// The effect of moving leadership to a member, for a dry run.
 ///
 /// # Errors
-/// The cluster does not respond, or that member cannot lead.
-pub(crate) async fn move_leader_plan(context: &Context, to: u64) -> Result<PlanStep, CliError> {
-    guided::check_format(context.output()?.format(), true)?;
-    let view = guided::first_status(&mut super::support::cluster::status::StatusCollector::new(context)?).await?.view;
+/// That member is unknown, or cannot lead.
+pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliError> {
     let Some(member) = view.get(to) else { return Err(unknown_id(to)) };
     if member.is_learner {
         return Err(CliError::new(Kind::General, format!("member {} is a learner, and cannot lead", member.title())));

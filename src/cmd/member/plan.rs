@@ -59,6 +59,16 @@ pub(crate) enum Goal {
     },
 }
 
+impl Goal {
+    /// The member that a goal adds.
+    pub(crate) fn new_member(&self) -> Option<&NewMember> {
+        match self {
+            Self::Add(new) | Self::Replace { new, .. } => Some(new),
+            Self::Remove { .. } => None,
+        }
+    }
+}
+
 /// The next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -275,10 +285,7 @@ pub(crate) fn after(view: &View, goal: &Goal, step: Step) -> View {
         applied: view.committed().unwrap_or_default(),
         ..MemberStatus::default()
     };
-    let new = match goal {
-        Goal::Add(new) | Goal::Replace { new, .. } => Some(new),
-        Goal::Remove { .. } => None,
-    };
+    let new = goal.new_member();
     let find = |view: &mut View, id: u64, change: &dyn Fn(&mut MemberView)| {
         view.members.iter_mut().filter(|member| member.id == id).for_each(change);
     };

@@ -3,8 +3,8 @@
 use super::{describe, guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
-    client::Retry,
-    cluster::status::StatusCollector,
+    client::call,
+    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     output::{PlanStep, Reply},
@@ -29,20 +29,15 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let id = member_id(&self.args)?;
         if self.dry_run {
-            return describe(context, id).await;
+            return guided::print_step(context, |view| describe(view, id)).await;
         }
         let session = context.session()?;
-        let rpc = session.client.call(Retry::AtMostOnce, MemberPromoteRequest { id }, async |connection, request| {
-            connection.cluster().member_promote(request).await
-        });
-        session.output.print(Reply::MemberPromote { id, reply: &rpc.await? })
+        let reply = call!(session.client, AtMostOnce, cluster.member_promote(MemberPromoteRequest { id })).await?;
+        session.output.print(Reply::MemberPromote { id, reply: &reply })
     }
 }
 
-async fn describe(context: &Context, id: u64) -> Result<(), CliError> {
-    let output = context.output()?;
-    guided::check_format(output.format(), true)?;
-    let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
+fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
     let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
     if !member.is_learner {
         return Err(CliError::new(Kind::General, format!("member {} votes already", member.title())));
@@ -54,10 +49,5 @@ async fn describe(context: &Context, id: u64) -> Result<(), CliError> {
         (None, None) => "lag unknown".to_owned(),
     };
     let text = format!("promote {}, {state}: {}", member.title(), describe::change(before, after));
-    output.print(Reply::Plan(&[PlanStep {
-        step: "promote",
-        text,
-        before: describe::votes(before),
-        after: describe::votes(after),
-    }]))
+    Ok(PlanStep { step: "promote", text, before: describe::votes(before), after: describe::votes(after) })
 }

@@ -8,7 +8,7 @@
 use super::{guided, id::member_id, plan::Goal};
 use crate::cmd::support::{
     args::extensions,
-    client::Retry,
+    client::call,
     cluster::view::{Found, View},
     context::Context,
     error::{CliError, Kind, note},
@@ -66,10 +66,8 @@ impl Args {
 
 async fn plain(context: &Context, id: u64) -> Result<(), CliError> {
     let session = context.session()?;
-    let rpc = session.client.call(Retry::AtMostOnce, MemberRemoveRequest { id }, async |connection, request| {
-        connection.cluster().member_remove(request).await
-    });
-    session.output.print(Reply::MemberRemove { id, reply: &rpc.await? })
+    let reply = call!(session.client, AtMostOnce, cluster.member_remove(MemberRemoveRequest { id })).await?;
+    session.output.print(Reply::MemberRemove { id, reply: &reply })
 }
 
 fn target(view: &View, who: &str) -> Result<u64, CliError> {

@@ -4,7 +4,7 @@ use super::{guided, id::ambiguous_name};
 use crate::cmd::{
     alarm::alarms,
     support::{
-        client::{Client, Retry, own_call_error},
+        client::{Client, call, own_call_error},
         cluster::{status::StatusCollector, view::Found},
         context::Context,
         error::{CliError, Kind, note},
@@ -42,12 +42,7 @@ impl Args {
             (Found::Missing, None) => return Err(CliError::new(Kind::General, format!("no member has the name or id {name}"))),
         };
         let client = context.session()?.client;
-        client
-            .call(Retry::AtMostOnce, RepairRequest { member }, async |connection, request| {
-                connection.storage().repair(request).await
-            })
-            .await
-            .map_err(own_call_error)?;
+        call!(client, AtMostOnce, storage.repair(RepairRequest { member })).await.map_err(own_call_error)?;
         note(format_args!("Requested the repair of member {member:x}. It continues without this command."));
         if self.no_wait {
             return Ok(());

@@ -3,8 +3,8 @@
 use super::{describe, guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
-    client::Retry,
-    cluster::status::StatusCollector,
+    client::call,
+    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     output::{PlanStep, Reply},
@@ -34,21 +34,16 @@ impl Args {
         let id = member_id(&self.args)?;
         let urls = peer_urls(&self.peer_urls)?;
         if self.dry_run {
-            return describe(context, id, urls).await;
+            return guided::print_step(context, |view| describe(view, id, urls)).await;
         }
         let request = MemberUpdateRequest { id, peer_ur_ls: urls };
         let session = context.session()?;
-        let rpc = session
-            .client
-            .call(Retry::AtMostOnce, request, async |connection, request| connection.cluster().member_update(request).await);
-        session.output.print(Reply::MemberUpdate { id, reply: &rpc.await? })
+        let reply = call!(session.client, AtMostOnce, cluster.member_update(request)).await?;
+        session.output.print(Reply::MemberUpdate { id, reply: &reply })
     }
 }
 
-async fn describe(context: &Context, id: u64, mut urls: Vec<String>) -> Result<(), CliError> {
-    let output = context.output()?;
-    guided::check_format(output.format(), true)?;
-    let view = guided::first_status(&mut StatusCollector::new(context)?).await?.view;
+fn describe(view: &View, id: u64, mut urls: Vec<String>) -> Result<PlanStep, CliError> {
     let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
     let others = view.members.iter().filter(|other| other.id != id);
     for other in others {
@@ -64,5 +59,5 @@ async fn describe(context: &Context, id: u64, mut urls: Vec<String>) -> Result<(
         format!("change the peer URLs of {} from {now} to {}", member.title(), urls.join(","))
     };
     let votes = describe::votes(view.tally());
-    output.print(Reply::Plan(&[PlanStep { step: "update", text, before: votes, after: votes }]))
+    Ok(PlanStep { step: "update", text, before: votes, after: votes })
 }

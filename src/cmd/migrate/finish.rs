@@ -6,7 +6,7 @@ use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
 use tokio::time::{Instant, sleep};
 
 use crate::cmd::support::{
-    client::{Retry, own_call_error},
+    client::{call, own_call_error},
     cluster::{
         overview,
         status::StatusCollector,
@@ -73,10 +73,7 @@ async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>,
         return Ok(Err(others.join(", ")));
     };
     let client = collector.client_of(&member.endpoint)?;
-    let ended = client.call(Retry::Idempotent, EndEtcdModeRequest {}, async |connection, request| {
-        connection.storage().end_etcd_mode(request).await
-    });
-    match ended.await {
+    match call!(client, Idempotent, storage.end_etcd_mode(EndEtcdModeRequest {})).await {
         Ok(ended) => Ok(Ok(ended.was_on)),
         Err(error) => match error.to_string().split_once(NOT_ALL_QUORATE) {
             Some((_, members)) => Ok(Err(members.to_owned())),

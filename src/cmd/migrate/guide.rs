@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::MemberListRequest;
 use crate::cmd::{
     doctor::{self, Finding, Severity, Verdict},
     support::{
-        client::{Client, Retry, fetch_page},
+        client::{Client, call, fetch_page},
         cluster::{
             overview,
             view::{MemberStatus, MemberView, View},
@@ -126,10 +126,7 @@ async fn member_lists(context: &Context, view: &View) -> Result<Verdict, CliErro
     let mut lists: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for (voter, status) in view.voters().filter_map(|voter| Some((voter, voter.status()?))) {
         let client = Client::for_endpoint(&context.global, &status.endpoint)?;
-        let list = client.call(Retry::AtMostOnce, MemberListRequest { linearizable: true }, async |to, request| {
-            to.cluster().member_list(request).await
-        });
-        let members = match list.await {
+        let members = match call!(client, AtMostOnce, cluster.member_list(MemberListRequest { linearizable: true })).await {
             Ok(list) => list.members,
             Err(error) => {
                 return Ok(Verdict::unknown(&format!("{}: {error}", voter.name), "Run again when all voters are healthy."));

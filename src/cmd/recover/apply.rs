@@ -6,14 +6,14 @@ use clap::ArgAction;
 
 use super::{
     json,
-    report::{Format, failure, print},
+    report::{failure, print},
     text,
 };
 use crate::cmd::{
     serve::initial_cluster,
     support::{
         error::{CliError, Kind},
-        output::{Layout, Output},
+        output::{Layout, Output, ReportFormat},
         urls,
     },
 };
@@ -73,7 +73,7 @@ pub(crate) struct Args {
     dry_run: bool,
     /// Set the output format
     #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
-    write_out: Format,
+    write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
     output: Option<Layout>,
@@ -86,8 +86,8 @@ impl Args {
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;
         match format {
             _ if let Some(layout) = layout => Output::in_layout(layout).document(&json::rebuilt(&wanted, &rebuilt, dry_run))?,
-            Format::Simple => print(&text::rebuilt(&wanted, &rebuilt, dry_run))?,
-            Format::Json => print(&json::rebuilt(&wanted, &rebuilt, dry_run).to_string())?,
+            ReportFormat::Simple => print(&text::rebuilt(&wanted, &rebuilt, dry_run))?,
+            ReportFormat::Json => print(&json::rebuilt(&wanted, &rebuilt, dry_run).to_string())?,
         }
         Ok(ExitCode::SUCCESS)
     }

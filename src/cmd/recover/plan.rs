@@ -5,12 +5,12 @@ use std::{path::PathBuf, process::ExitCode};
 
 use super::{
     json,
-    report::{Format, failure, print},
+    report::{failure, print},
     text,
 };
 use crate::cmd::support::{
     error::CliError,
-    output::{Layout, Output},
+    output::{Layout, Output, ReportFormat},
 };
 use quorate_core::offline::recovery::{self, DataPaths};
 
@@ -30,7 +30,7 @@ pub(crate) struct Args {
     wal_dir: Vec<PathBuf>,
     /// Set the output format
     #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
-    write_out: Format,
+    write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
     output: Option<Layout>,
@@ -49,8 +49,8 @@ impl Args {
         let plan = recovery::plan(&places).map_err(failure)?;
         match self.write_out {
             _ if let Some(layout) = self.output => Output::in_layout(layout).document(&json::plan(&plan))?,
-            Format::Simple => print(&text::plan(&plan))?,
-            Format::Json => print(&json::plan(&plan).to_string())?,
+            ReportFormat::Simple => print(&text::plan(&plan))?,
+            ReportFormat::Json => print(&json::plan(&plan).to_string())?,
         }
         Ok(match &plan.quorum {
             None => ExitCode::FAILURE,

@@ -2,10 +2,10 @@
 
 use std::ffi::OsString;
 
-use super::restore::number;
 use crate::cmd::support::{
     backup::{failure, one_path, with_file},
     error::CliError,
+    gotext::flag_int,
     output::{Output, Reply},
 };
 use quorate_core::offline::backup;
@@ -19,7 +19,7 @@ pub(crate) struct Args {
     pub args: Vec<OsString>,
 
     /// Newest revision to hash, 0 for the last one
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     rev: i64,
 }
 

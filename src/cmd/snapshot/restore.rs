@@ -6,7 +6,7 @@ use super::NewMemberArgs;
 use crate::cmd::support::{
     backup::{failure, one_path, progress_bar, with_file},
     error::{CliError, note},
-    gotext::{NumberError, parse_int},
+    gotext::flag_int,
     output::{Cell, Output, row},
 };
 use quorate_core::offline::{
@@ -55,16 +55,12 @@ pub(crate) struct RestoreTarget {
     wal_dir: OsString,
 
     /// Raise the revision by this amount; needs --mark-compacted
-    #[arg(long, alias = "revision-bump", value_name = "COUNT", default_value = "0", value_parser = number)]
+    #[arg(long, alias = "revision-bump", value_name = "COUNT", default_value = "0", value_parser = flag_int)]
     bump_revision: i64,
 
     /// Mark all history as compacted, so that watches from an old revision end with an error; needs --bump-revision
     #[arg(long)]
     mark_compacted: bool,
-}
-
-pub(crate) fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 impl RestoreTarget {

@@ -8,7 +8,7 @@
 //!    the queue.
 
 use super::{
-    client::{Client, Connection, Retry, RpcError},
+    client::{Client, Connection, Retry, RpcError, call},
     context::{Context, Session},
     error::{CliError, Kind},
     rpc_error::{self, LEASE_NOT_FOUND},
@@ -38,9 +38,7 @@ impl<'c> Lease<'c> {
     /// Grants a lease. Fails if the server refuses, or does not respond in time.
     async fn grant(client: &'c Client, ttl: i64, dial_timeout: Duration) -> Result<Self, CliError> {
         let request = LeaseGrantRequest { ttl, id: 0 };
-        let grant =
-            client.call(Retry::Idempotent, request, async |connection, request| connection.lease().lease_grant(request).await);
-        let id = grant.await?.id;
+        let id = call!(client, Idempotent, lease.lease_grant(request)).await?.id;
         // The first renewal may take as long as the lease lives. The renewal adds one second to
         // this limit, so one is subtracted here.
         let patience = dial_timeout.max(Duration::from_secs(ttl.unsigned_abs().saturating_sub(1)));
@@ -85,10 +83,7 @@ impl<'c> Lease<'c> {
 
     async fn try_revoke(&self) -> Result<(), CliError> {
         // Idempotent: a second revocation finds no such lease.
-        let revoke = self.client.call(Retry::Idempotent, LeaseRevokeRequest { id: self.id }, async |connection, request| {
-            connection.lease().lease_revoke(request).await
-        });
-        match revoke.await {
+        match call!(self.client, Idempotent, lease.lease_revoke(LeaseRevokeRequest { id: self.id })).await {
             Err(error) if error.to_string() != LEASE_NOT_FOUND => Err(error.into()),
             _ => Ok(()),
         }
@@ -175,5 +170,5 @@ fn refusal(status: &Status) -> CliError {
 /// Reads one key.
 pub(crate) async fn get_key(client: &Client, key: bytes::Bytes) -> Result<RangeResponse, CliError> {
     let request = RangeRequest { key, ..RangeRequest::default() };
-    Ok(client.call(Retry::Idempotent, request, async |connection, request| connection.kv().range(request).await).await?)
+    Ok(call!(client, Idempotent, kv.range(request)).await?)
 }

@@ -17,12 +17,7 @@ pub(crate) struct NameServerError(String);
 /// # Errors
 /// The environment variable is malformed.
 pub(crate) fn name_server() -> Result<Option<SocketAddr>, NameServerError> {
-    match env::var_os(VARIABLE) {
-        None => Ok(None),
-        Some(value) if value.is_empty() => Ok(None),
-        Some(value) => {
-            let text = value.to_string_lossy().into_owned();
-            text.parse().map(Some).map_err(|_| NameServerError(text))
-        }
-    }
+    let Some(value) = env::var_os(VARIABLE).filter(|value| !value.is_empty()) else { return Ok(None) };
+    let text = value.to_string_lossy().into_owned();
+    text.parse().map(Some).map_err(|_| NameServerError(text))
 }

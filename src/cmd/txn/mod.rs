@@ -4,7 +4,7 @@ pub(crate) mod script;
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::Retry,
+    client::call,
     context::Context,
     error::{CliError, Kind},
     output::{self, Reply},
@@ -38,10 +38,8 @@ impl Args {
         let request = read(&mut io::stdin().lock(), self.interactive, context.personality)?;
         // Without a time limit: after a timeout it would be unknown whether the transaction was
         // executed.
-        let rpc = session
-            .client
-            .call_until(None, Retry::AtMostOnce, request, async |connection, request| connection.kv().txn(request).await);
-        session.output.print(Reply::Txn(&rpc.await?))
+        let reply = call!(session.client, AtMostOnce, kv.txn(request), until = None).await?;
+        session.output.print(Reply::Txn(&reply))
     }
 }
 

@@ -4,7 +4,7 @@
 use crate::cmd::support::{
     args::command_line,
     error::CliError,
-    gotext::{NumberError, parse_int, quote},
+    gotext::{flag_int, quote},
     key::{bytes, open_range},
     watcher::Watch,
 };
@@ -120,7 +120,7 @@ pub(crate) struct Options {
     prefix: bool,
 
     /// Revision to start at, 0 for now
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = number)]
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
     rev: i64,
 
     /// Get the key-value pair as it was before the event, too
@@ -130,10 +130,6 @@ pub(crate) struct Options {
     /// Request periodic progress notifications from the server
     #[arg(long)]
     progress_notify: bool,
-}
-
-fn number(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, 0)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use quorate_proto::{
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cmd::support::{
-    client::{Client, Connection, Retry, RpcError},
+    client::{Client, Connection, RpcError, call},
     error::note,
     rpc_error,
 };
@@ -57,7 +57,7 @@ struct Poller<'c> {
 /// Sends a request that changes nothing.
 macro_rules! ask {
     ($client:expr, $service:ident.$method:ident($request:expr)) => {
-        Box::pin($client.call(Retry::Idempotent, $request, async |to, request| to.$service().$method(request).await))
+        Box::pin(call!($client, Idempotent, $service.$method($request)))
     };
 }
 

@@ -3,7 +3,7 @@
 use super::command_line::Line;
 use crate::cmd::support::{
     error::{CliError, Kind},
-    gotext::{parse_bool, parse_duration, parse_int},
+    gotext::{flag_int, parse_bool, parse_duration},
     output::{Decode, Format, Layout},
     personality::Personality,
 };
@@ -240,10 +240,6 @@ pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
 pub(crate) fn for_program(personality: Personality, arg: Arg) -> Arg {
     let is_ours = matches!(arg.get_long(), Some("output" | "decode"));
     if is_ours && personality != Personality::Quorate { arg.hide(true) } else { arg }
-}
-
-fn flag_int(text: &str) -> Result<i64, crate::cmd::support::gotext::NumberError> {
-    parse_int(text, 0)
 }
 
 /// Adds the `ETCDCTL_` variables to a line as if their flags had been given. Returns the names of

@@ -7,14 +7,17 @@ use crate::cmd::support::{
 use tonic::{Code, Status};
 
 /// Why a request has no response.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum RpcError {
     /// The deadline has passed, or no endpoint is reachable and the command does not wait. `last`
     /// is the last connection error. If there is `advice`, it replaces etcdctl's text.
+    #[error("{}", .advice.as_ref().map_or("context deadline exceeded", |advice| &advice.problem))]
     Deadline { last: Option<String>, advice: Option<Advice> },
     /// The server refused the request, or the connection was lost.
+    #[error("{}", rpc_error::text(.0))]
     Status(Box<Status>),
     /// The server refused the login.
+    #[error("{}", rpc_error::text(.0))]
     Login(Box<Status>),
 }
 
@@ -24,16 +27,6 @@ impl RpcError {
         match self {
             Self::Deadline { .. } => Code::DeadlineExceeded,
             Self::Status(status) | Self::Login(status) => rpc_error::code(status),
-        }
-    }
-}
-
-impl std::fmt::Display for RpcError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Deadline { advice: Some(advice), .. } => f.write_str(&advice.problem),
-            Self::Deadline { .. } => f.write_str("context deadline exceeded"),
-            Self::Status(status) | Self::Login(status) => f.write_str(&rpc_error::text(status)),
         }
     }
 }

@@ -101,6 +101,21 @@ pub(crate) struct Connection {
     response_bytes_max: usize,
 }
 
+/// Calls one method of a service: `call!(client, Idempotent, kv.range(request))`.
+///
+/// This is short for [`Client::call`], or with `until = deadline` for [`Client::call_until`].
+macro_rules! call {
+    ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr)) => {{
+        use $crate::cmd::support::client::Retry;
+        $client.call(Retry::$retry, $message, async |to, request| to.$service().$method(request).await)
+    }};
+    ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr), until = $deadline:expr) => {{
+        use $crate::cmd::support::client::Retry;
+        $client.call_until($deadline, Retry::$retry, $message, async |to, request| to.$service().$method(request).await)
+    }};
+}
+pub(crate) use call;
+
 macro_rules! services {
     ($($(#[$doc:meta])* $name:ident: $client:ident),+ $(,)?) => {
         impl Connection {

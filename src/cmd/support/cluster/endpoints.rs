@@ -1,7 +1,7 @@
 //! The endpoints for commands that ask each member separately.
 
 use crate::cmd::support::{
-    client::{Client, Retry},
+    client::{Client, call},
     context::Context,
     error::{CliError, Kind},
 };
@@ -17,9 +17,7 @@ pub(crate) async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<St
     }
     let request = MemberListRequest { linearizable: true };
     let client = Client::new(&context.global)?;
-    let list =
-        client.call(Retry::Idempotent, request, async |connection, request| connection.cluster().member_list(request).await);
-    let list = list.await.map_err(|error| {
+    let list = call!(client, Idempotent, cluster.member_list(request)).await.map_err(|error| {
         CliError::new(Kind::General, format!("failed to fetch endpoints from etcd cluster member list: {error}"))
     })?;
     Ok(list.members.into_iter().flat_map(|member| member.client_ur_ls).collect())

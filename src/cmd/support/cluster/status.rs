@@ -3,7 +3,7 @@
 use super::view::{Answer, MemberStatus, MemberView, View};
 use crate::cmd::support::{
     args::global::Global,
-    client::{Client, Retry, RpcError},
+    client::{Client, Retry, RpcError, call},
     context::Context,
     error::{CliError, Kind},
 };
@@ -249,9 +249,7 @@ async fn fetch_status(
 /// Tries a linearizable read of any key. Returns the reason of a failure.
 async fn check_read(client: &Client, deadline: Instant) -> Option<String> {
     let request = RangeRequest { key: "health".into(), ..Default::default() };
-    let read = client
-        .call_until(Some(deadline), Retry::AtMostOnce, request, async |connection, request| connection.kv().range(request).await)
-        .await;
+    let read = call!(client, AtMostOnce, kv.range(request), until = Some(deadline)).await;
     match read {
         // A refusal for lack of permission also needs the quorum.
         Err(error) if error.code() != Code::PermissionDenied => Some(format!("does not serve: {}", reason(&error))),

@@ -7,6 +7,6 @@ mod quote;
 mod size;
 
 pub(crate) use duration::{format_duration, from_nanos, parse_duration, parse_nanos};
-pub(crate) use number::{Hex16, NumberError, parse_bool, parse_int, parse_uint};
+pub(crate) use number::{Hex16, flag_int, parse_bool, parse_int, parse_uint};
 pub(crate) use quote::{quote, unquote};
 pub(crate) use size::human_bytes;

@@ -1,10 +1,11 @@
 //! Integers and truth values as Go's `strconv` reads them.
 
 use super::quote;
-use std::{error::Error, fmt};
+use std::fmt;
 
 /// Why a text is not a number, with the error text of Go.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("strconv.{function}: parsing {}: {reason}", quote(.input.as_bytes()))]
 pub(crate) struct NumberError {
     function: &'static str,
     input: String,
@@ -14,13 +15,10 @@ pub(crate) struct NumberError {
 const SYNTAX: &str = "invalid syntax";
 const RANGE: &str = "value out of range";
 
-impl fmt::Display for NumberError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "strconv.{}: parsing {}: {}", self.function, quote(self.input.as_bytes()), self.reason)
-    }
+/// Parses the value of an integer flag. A prefix such as `0x` chooses the base.
+pub(crate) fn flag_int(text: &str) -> Result<i64, NumberError> {
+    parse_int(text, 0)
 }
-
-impl Error for NumberError {}
 
 /// Parses a signed integer. With `base` 0, the prefix decides the base (`0x`, `0o`, `0b`, `0`), and
 /// `_` is allowed between digits.

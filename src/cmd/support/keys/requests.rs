@@ -1,7 +1,7 @@
 //! Single reads and conditional writes, and their errors.
 
 use crate::cmd::support::{
-    client::{Client, Retry},
+    client::{Client, call},
     error::{CliError, Kind},
     gotext::quote,
     key,
@@ -22,7 +22,7 @@ pub(crate) const BATCH_KEYS_MAX: usize = 64;
 pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;
 
 pub(crate) async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, CliError> {
-    Ok(Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.kv().range(request).await)).await?)
+    Ok(Box::pin(call!(client, Idempotent, kv.range(request))).await?)
 }
 
 /// Reads a key at a revision, or the newest for 0. Also returns the store's current revision.
@@ -33,7 +33,7 @@ pub(crate) async fn get(client: &Client, key: &Bytes, revision: i64) -> Result<(
 
 /// Sends a transaction at most once.
 pub(crate) async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, CliError> {
-    Ok(Box::pin(client.call(Retry::AtMostOnce, request, async |to, request| to.kv().txn(request).await)).await?)
+    Ok(Box::pin(call!(client, AtMostOnce, kv.txn(request))).await?)
 }
 
 /// Runs the operations if all compares hold.

@@ -1,7 +1,7 @@
 //! Warns when a command loses a TTL of the HTTP keys API. etcd's protocol cannot read or set one.
 
 use crate::cmd::support::{
-    client::{Client, Retry, RpcError},
+    client::{Client, RpcError, call},
     error::{CliError, note},
     gotext::quote,
 };
@@ -53,9 +53,7 @@ impl Overwrites {
 /// Returns `None` if the server is etcd or an earlier build.
 async fn expiring(client: &Client, range: &RangeRequest) -> Result<Option<ExpiringResponse>, RpcError> {
     let request = ExpiringRequest { key: range.key.clone(), range_end: range.range_end.clone(), revision: range.revision };
-    if_implemented(
-        Box::pin(client.call(Retry::Idempotent, request, async |to, request| to.storage().expiring(request).await)).await,
-    )
+    if_implemented(Box::pin(call!(client, Idempotent, storage.expiring(request))).await)
 }
 
 fn if_implemented<T>(reply: Result<T, RpcError>) -> Result<Option<T>, RpcError> {

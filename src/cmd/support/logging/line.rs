@@ -32,18 +32,7 @@ impl Stamp {
         let offset = zone.to_offset(time);
         let local = offset.to_datetime(time);
         let mut text = String::with_capacity(32);
-        push(
-            &mut text,
-            format_args!(
-                "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
-                local.year(),
-                local.month(),
-                local.day(),
-                local.hour(),
-                local.minute(),
-                local.second()
-            ),
-        );
+        push(&mut text, format_args!("{}", local.strftime("%Y-%m-%dT%H:%M:%S")));
         let micros = local.subsec_nanosecond() / 1000;
         if micros != 0 {
             push(&mut text, format_args!(".{micros:06}"));
@@ -117,10 +106,7 @@ impl LogLine {
         push_caller(text, metadata);
         text.push('\t');
         // A line break in the text would split the line.
-        for part in self.fields.message.split('\n').enumerate() {
-            text.push_str(if part.0 == 0 { "" } else { "\\n" });
-            text.push_str(part.1);
-        }
+        text.push_str(&self.fields.message.replace('\n', "\\n"));
         if let Some(fields) = self.fields.rest.strip_prefix(", ") {
             push(text, format_args!("\t{{{fields}}}"));
         }
@@ -178,22 +164,17 @@ impl Fields {
     }
 }
 
+/// Defines the methods for values that are written without quotes.
+macro_rules! record_unquoted {
+    ($($method:ident: $type:ty),*) => {$(
+        fn $method(&mut self, field: &Field, value: $type) {
+            self.number(field, format_args!("{value}"));
+        }
+    )*};
+}
+
 impl Visit for Fields {
-    fn record_i64(&mut self, field: &Field, value: i64) {
-        self.number(field, format_args!("{value}"));
-    }
-
-    fn record_u64(&mut self, field: &Field, value: u64) {
-        self.number(field, format_args!("{value}"));
-    }
-
-    fn record_i128(&mut self, field: &Field, value: i128) {
-        self.number(field, format_args!("{value}"));
-    }
-
-    fn record_u128(&mut self, field: &Field, value: u128) {
-        self.number(field, format_args!("{value}"));
-    }
+    record_unquoted!(record_i64: i64, record_u64: u64, record_i128: i128, record_u128: u128, record_bool: bool);
 
     fn record_f64(&mut self, field: &Field, value: f64) {
         if value.is_finite() {
@@ -202,10 +183,6 @@ impl Visit for Fields {
             // JSON has no infinite numbers and no NaN.
             self.number(field, format_args!("\"{value}\""));
         }
-    }
-
-    fn record_bool(&mut self, field: &Field, value: bool) {
-        self.number(field, format_args!("{value}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {

@@ -1,7 +1,6 @@
 //! Replies about users, roles and authentication, in each format.
 
-use super::format::unsupported;
-use crate::cmd::support::{error::CliError, gotext::quote, key::prefix_end};
+use crate::cmd::support::key::prefix_end;
 use prost::{Message, Name};
 use quorate_proto::{
     authpb::{Permission, permission::Type},
@@ -79,34 +78,6 @@ pub(crate) fn write_range(out: &mut dyn Write, key: &[u8], range_end: &[u8]) -> 
     } else {
         out.write_all(&[b"[", key, b", ", range_end, b")"].concat())
     }
-}
-
-/// Prints the reply as lines of names and values. `header` writes the lines of the header.
-pub(crate) fn fields<W>(
-    to: &mut W,
-    header: impl Fn(&mut W, &Option<ResponseHeader>) -> io::Result<()>,
-    line: impl Fn(&mut W, &str) -> io::Result<()>,
-    reply: AuthReply<'_>,
-) -> Result<(), CliError> {
-    match reply {
-        AuthReply::Done { header: found, .. } => header(to, found)?,
-        AuthReply::Role { reply, .. } => {
-            header(to, &reply.header)?;
-            for held in &reply.perm {
-                line(to, &format!("\"PermType\" :  {}", held.perm_type().as_str_name()))?;
-                line(to, &format!("\"Key\" : {}", quote(&held.key)))?;
-                line(to, &format!("\"RangeEnd\" : {}", quote(&held.range_end)))?;
-            }
-        }
-        AuthReply::Roles(reply) => {
-            header(to, &reply.header)?;
-            let roles: Vec<String> = reply.roles.iter().map(|role| quote(role.as_bytes())).collect();
-            let space = if roles.is_empty() { "" } else { " " };
-            line(to, &format!("\"Roles\" :{space}{}", roles.join(" ")))?;
-        }
-        AuthReply::User { .. } | AuthReply::Users(_) | AuthReply::Status(_) => return Err(unsupported("fields")),
-    }
-    Ok(())
 }
 
 /// The type of the reply's message, and the message encoded.

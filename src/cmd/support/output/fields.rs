@@ -1,7 +1,8 @@
 //! `fields`: one `"Name" : value` line for every field.
 
 use super::{
-    MemberDetail, auth,
+    MemberDetail,
+    auth::AuthReply,
     format::unsupported,
     reply::{Printer, Reply},
 };
@@ -87,7 +88,22 @@ impl Printer for Fields {
                 to.field("Hash revision", hash.revision)?;
                 to.field("Compact revision", hash.compact_revision)?;
             }
-            Reply::Auth(reply) => auth::fields(&mut to, Writer::header, |to, line| writeln!(to.out, "{line}"), reply)?,
+            Reply::Auth(AuthReply::Done { header, .. }) => to.header(header)?,
+            Reply::Auth(AuthReply::Role { reply, .. }) => {
+                to.header(&reply.header)?;
+                for held in &reply.perm {
+                    // etcdctl prints two spaces here.
+                    to.field("PermType", format_args!(" {}", held.perm_type().as_str_name()))?;
+                    to.text("Key", &held.key)?;
+                    to.text("RangeEnd", &held.range_end)?;
+                }
+            }
+            Reply::Auth(AuthReply::Roles(reply)) => {
+                to.header(&reply.header)?;
+                write!(to.out, "\"Roles\" :")?;
+                reply.roles.iter().try_for_each(|role| write!(to.out, " {}", quote(role.as_bytes())))?;
+                to.blank()?;
+            }
             Reply::MemberDetails { header, members } => {
                 to.header(header)?;
                 members.iter().try_for_each(|detail| to.detail(detail))?;
@@ -96,6 +112,7 @@ impl Printer for Fields {
             | Reply::MemberAwaitingStart { .. }
             | Reply::MemberUnchanged { .. }
             | Reply::Plan(_)
+            | Reply::Auth(AuthReply::User { .. } | AuthReply::Users(_) | AuthReply::Status(_))
             | Reply::MemberRemove { .. }
             | Reply::MemberUpdate { .. }
             | Reply::MemberPromote { .. }

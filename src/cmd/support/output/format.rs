@@ -29,3 +29,10 @@ impl Format {
 pub(crate) fn unsupported(format: &str) -> CliError {
     CliError::new(Kind::Unsupported, format!("{format} not supported as output format"))
 }
+
+/// Output format of the commands that work without a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum ReportFormat {
+    Simple,
+    Json,
+}

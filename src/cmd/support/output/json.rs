@@ -19,8 +19,9 @@ use super::{
 use crate::cmd::support::error::CliError;
 use encode::plain;
 use quorate_core::message_json::{JsonMessage, Style};
+use serde_json::json;
 use std::io::Write;
-use view::{FileHash, FileStatus, Grant, HashKv, Health, Lease, Leases, Status, TimeToLive, Txn, Watch};
+use view::{Grant, HashKv, Health, Lease, Status, TimeToLive, Txn, Watch};
 
 impl Printer for Json {
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
@@ -39,7 +40,10 @@ impl Printer for Json {
             }
             Reply::LeaseRevoke { reply, .. } => encode::line(out, &plain(reply)),
             Reply::LeaseTimeToLive { reply, .. } => encode::line(out, &Lease::new(&reply.header, TimeToLive::of(reply))),
-            Reply::LeaseList(reply) => encode::line(out, &Lease::new(&reply.header, Leases::of(reply))),
+            Reply::LeaseList(reply) => {
+                let leases: Vec<_> = reply.leases.iter().map(|lease| json!({"id": lease.id})).collect();
+                encode::line(out, &Lease::new(&reply.header, json!({"leases": leases})))
+            }
             Reply::MemberAdd { reply, .. } => self.members(out, &reply.header, reply.member.as_ref(), &reply.members),
             Reply::MemberAwaitingStart { reply, .. } => self.members(out, &reply.header, reply.member.as_ref(), &reply.members),
             Reply::MemberUnchanged { id, reply, .. } => {
@@ -66,8 +70,8 @@ impl Printer for Json {
                 let message = JsonMessage::decode(&name, encoded.into(), Style::Etcdctl);
                 encode::line(out, &message.expect("the name is that of the message"))
             }
-            Reply::FileStatus(status) => encode::line(out, &FileStatus::of(status)),
-            Reply::FileHash(hash) => encode::line(out, &FileHash::of(hash)),
+            Reply::FileStatus(status) => encode::line(out, status),
+            Reply::FileHash(hash) => encode::line(out, hash),
         }
     }
 }

@@ -43,7 +43,7 @@ pub(crate) use auth::{AuthReply, write_range};
 pub(crate) use cell::row;
 pub(crate) use cell::{Cell, Row};
 pub(crate) use decode::{Decode, printable};
-pub(crate) use format::{Format, unsupported};
+pub(crate) use format::{Format, ReportFormat, unsupported};
 pub(crate) use guided::{MemberDetail, PlanStep, Votes};
 pub(crate) use layout::Layout;
 pub(crate) use list::{FirstRow, List, Output, RowOptions, clear_screen, line};

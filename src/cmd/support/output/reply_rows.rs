@@ -34,11 +34,7 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
         Reply::LeaseList(reply) => each(&reply.leases, |lease| row!["id" => Cell::lease(lease.id)]),
         Reply::MemberAdd { name, peer_urls, reply } | Reply::MemberAwaitingStart { name, peer_urls, reply } => {
             let id = reply.member.as_ref().map_or(0, |member| member.id);
-            let cluster = reply.members.iter().flat_map(|member| {
-                let name = if member.id == id { name } else { &member.name };
-                member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
-            });
-            let cluster: Value = cluster.collect();
+            let cluster = super::rows::initial_cluster(name, reply);
             vec![row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster]]
         }
         Reply::MemberUnchanged { id, .. } => vec![row!["id" => Cell::member(id), "result" => "unchanged"]],

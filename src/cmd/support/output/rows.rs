@@ -3,7 +3,7 @@
 
 use crate::cmd::support::gotext::human_bytes;
 use quorate_core::offline::backup::{FileHash, FileStatus};
-use quorate_proto::etcdserverpb::{HashKvResponse, MemberListResponse, StatusResponse};
+use quorate_proto::etcdserverpb::{HashKvResponse, MemberAddResponse, MemberListResponse, StatusResponse};
 
 /// The health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +115,16 @@ fn percent_unused(size: i64, in_use: i64) -> i128 {
         0 => 0,
         size => 100 - i128::from(in_use) * 100 / i128::from(size),
     }
+}
+
+/// Returns the entries of `--initial-cluster` for an added member, which will be called `name`.
+pub(crate) fn initial_cluster(name: &str, reply: &MemberAddResponse) -> Vec<String> {
+    let added = reply.member.as_ref().map_or(0, |member| member.id);
+    let entries = reply.members.iter().flat_map(|member| {
+        let name = if member.id == added { name } else { &member.name };
+        member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
+    });
+    entries.collect()
 }
 
 #[cfg(test)]

@@ -170,18 +170,9 @@ fn member_add(out: &mut dyn Write, name: &str, peer_urls: &str, reply: &MemberAd
 
 /// Writes the environment variables for the first start of the new member.
 fn start_settings(out: &mut dyn Write, name: &str, peer_urls: &str, reply: &MemberAddResponse) -> io::Result<()> {
-    let added = reply.member.as_ref().map_or(0, |member| member.id);
-    let cluster: Vec<String> = reply
-        .members
-        .iter()
-        .flat_map(|member| {
-            let name = if member.id == added { name } else { &member.name };
-            member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
-        })
-        .collect();
     writeln!(out)?;
     writeln!(out, "ETCD_NAME={}", quote(name.as_bytes()))?;
-    writeln!(out, "ETCD_INITIAL_CLUSTER={}", quote(cluster.join(",").as_bytes()))?;
+    writeln!(out, "ETCD_INITIAL_CLUSTER={}", quote(rows::initial_cluster(name, reply).join(",").as_bytes()))?;
     writeln!(out, "ETCD_INITIAL_ADVERTISE_PEER_URLS={}", quote(peer_urls.as_bytes()))?;
     writeln!(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"")
 }

@@ -20,13 +20,16 @@ use quorate_storage::{
 };
 
 /// The summary that `snapshot status` prints. Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Its JSON is that of etcdutl, which prints zero values too.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct FileStatus {
     /// CRC-32C over the names of all buckets, their keys and values.
     pub hash: u32,
     pub revision: i64,
     /// Number of keys that are not deleted.
+    #[serde(rename = "totalKey")]
     pub keys: usize,
+    #[serde(rename = "totalSize")]
     pub bytes: u64,
     /// Version of the layout; empty before etcd 3.6.
     pub version: String,
@@ -93,10 +96,12 @@ pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
     Ok(())
 }
 
-/// The result of `HashKV` for a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The result of `HashKV` for a file. Its JSON is that of etcdutl.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct FileHash {
     pub hash: u32,
+    #[serde(rename = "hashRevision")]
     pub revision: i64,
     /// -1 if nothing was ever compacted.
     pub compact_revision: i64,

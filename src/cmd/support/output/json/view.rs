@@ -6,7 +6,7 @@
 use super::encode::{self, plain};
 use crate::cmd::support::{error::CliError, output};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use quorate_core::{message_json::JsonMessage, offline::backup};
+use quorate_core::message_json::JsonMessage;
 use quorate_proto::etcdserverpb::{self as pb, response_op::Response};
 use serde::Serialize;
 use std::io::Write;
@@ -114,22 +114,6 @@ impl TimeToLive {
     }
 }
 
-#[derive(Serialize)]
-pub(crate) struct Leases {
-    leases: Vec<LeaseId>,
-}
-
-#[derive(Serialize)]
-struct LeaseId {
-    id: i64,
-}
-
-impl Leases {
-    pub(crate) fn of(reply: &pb::LeaseLeasesResponse) -> Self {
-        Self { leases: reply.leases.iter().map(|lease| LeaseId { id: lease.id }).collect() }
-    }
-}
-
 /// A header whose ids can be hexadecimal.
 #[derive(Serialize)]
 pub(crate) struct Header {
@@ -219,40 +203,6 @@ impl<'r> Health<'r> {
 pub(crate) struct Status<'r> {
     pub endpoint: &'r str,
     pub status: JsonMessage,
-}
-
-/// Summary of a backup. etcdutl prints zero values too.
-#[derive(Serialize)]
-pub(crate) struct FileStatus<'r> {
-    hash: u32,
-    revision: i64,
-    #[serde(rename = "totalKey")]
-    keys: usize,
-    #[serde(rename = "totalSize")]
-    bytes: u64,
-    version: &'r str,
-}
-
-impl<'r> FileStatus<'r> {
-    pub(crate) fn of(status: &'r backup::FileStatus) -> Self {
-        let backup::FileStatus { hash, revision, keys, bytes, version } = status;
-        Self { hash: *hash, revision: *revision, keys: *keys, bytes: *bytes, version }
-    }
-}
-
-/// HashKV of a backup.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct FileHash {
-    hash: u32,
-    hash_revision: i64,
-    compact_revision: i64,
-}
-
-impl FileHash {
-    pub(crate) fn of(found: &backup::FileHash) -> Self {
-        Self { hash: found.hash, hash_revision: found.revision, compact_revision: found.compact_revision }
-    }
 }
 
 #[derive(Serialize)]
