@@ -41,11 +41,6 @@ pub(crate) fn return_free_memory() {
     }
 }
 
-thread_local! {
-    /// Whether this thread has refused a write of a flood since it last had no work.
-    pub(crate) static IS_FLOODED: Cell<bool> = const { Cell::new(false) };
-}
-
 /// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
 /// compiled again for each of them.
 pub(crate) fn spawn_task<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {

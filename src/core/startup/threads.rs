@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::background::{IS_FLOODED, RETURN_INTERVAL, return_free_memory};
+use crate::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local tasks
 /// first, so clients that send very many requests would delay the responses of all others.
@@ -24,7 +24,6 @@ const GLOBAL_QUEUE_INTERVAL: u32 = 2;
 const EVENT_INTERVAL: u32 = 16;
 /// How long running blocking reads may take at the end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
-const FLOOD_PAUSE: Duration = Duration::from_millis(3);
 
 /// The threads of a member. Dropping this cancels their tasks, and waits for them.
 #[derive(Default)]
@@ -39,7 +38,6 @@ impl RuntimeThreads {
         let runtime = Builder::new_current_thread()
             .thread_name(name)
             .global_queue_interval(GLOBAL_QUEUE_INTERVAL)
-            .on_thread_park(pause_in_flood)
             .event_interval(EVENT_INTERVAL)
             .enable_all()
             .build()?;
@@ -61,14 +59,5 @@ impl Drop for RuntimeThreads {
         self.stop.cancel();
         // The panic of a thread is already in the log.
         self.threads.drain(..).for_each(|thread| drop(thread.join()));
-    }
-}
-
-/// Lets the requests of a flood gather in the sockets. If each one woke this thread, the refusals would
-/// take a sixth of a core from the writes that succeed.
-#[expect(clippy::disallowed_methods, reason = "sockets must not wake the thread; the simulator does not run this")]
-fn pause_in_flood() {
-    if IS_FLOODED.take() {
-        thread::sleep(FLOOD_PAUSE);
     }
 }

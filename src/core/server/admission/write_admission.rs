@@ -33,7 +33,7 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-use crate::{background::IS_FLOODED, clock::Clock, server::unavailable::Unavailable};
+use crate::{clock::Clock, server::unavailable::Unavailable};
 use quorate_state::{
     apply::Command,
     key_range::KeyRange,
@@ -50,8 +50,6 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// A refusal waits this much longer for each other one of its connection, but ends before etcdctl's timeout of 5 s.
 const DELAY_PER_REFUSAL: Duration = Duration::from_millis(5);
 const REFUSAL_DELAY_MAX: Duration = Duration::from_secs(4);
-/// Delays end at multiples of this time, so that the refusals of a connection share a write.
-const REFUSAL_STEP_MILLIS: u64 = 100;
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
@@ -101,10 +99,7 @@ impl WriteQueue {
     pub(crate) async fn delay_refusal(&self, clock: &Clock) {
         let others = self.refused.fetch_add(1, Relaxed) as u32;
         scopeguard::defer! { self.refused.fetch_sub(1, Relaxed); }
-        IS_FLOODED.set(true);
-        let millis = REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others).as_millis() as u64;
-        let now = clock.unix_millis();
-        clock.sleep(Duration::from_millis((now + millis).next_multiple_of(REFUSAL_STEP_MILLIS) - now)).await;
+        clock.sleep(REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others)).await;
     }
 }
 
