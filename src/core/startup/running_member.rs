@@ -33,6 +33,7 @@ use crate::{
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
         RequestLimits, ServerHandle,
+        apply::apply_loop::SharedApplyLoop,
         consensus::node_loop::{LoopOptions, group_writer},
         corruption::spawn_scrubber,
         first_proposal_id,
@@ -180,7 +181,7 @@ impl RunningMember {
             seeds: seeds.clone(),
             on_removed: stop_when_removed(config, stop.clone(), Arc::clone(&has_left)),
         })?;
-        let Assembly { server, watch, inbound, raft, apply, flusher, watch_loop, hash_jobs } = assembly;
+        let Assembly { server, watch, inbound, mut raft, apply, flusher, watch_loop, hash_jobs } = assembly;
         let flush = flusher.signal.clone();
         let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
         let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
@@ -196,14 +197,16 @@ impl RunningMember {
         // Set before the threads start that send messages.
         let _ = transport.0.set(Arc::clone(&outbox));
 
+        let (shared_apply, apply) = SharedApplyLoop::new(apply, faults.reporter());
+        raft.try_apply = Box::new(move |entry| shared_apply.try_apply(entry));
         let raft = raft.spawn(server.node.clone(), faults.reporter()).map_err(ServeError::Runtime)?;
         watch_loop.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         hash_jobs.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         if let Some(interval) = config.hash_check_interval {
             spawn_scrubber(server.clone(), &log, interval / 4).map_err(ServeError::Runtime)?;
         }
-        let (of_apply, of_flush) = (faults.reporter(), faults.reporter());
-        let apply = thread("apply", move || apply.run().unwrap_or_else(of_apply))?;
+        let of_flush = faults.reporter();
+        let apply = thread("apply", apply)?;
         let flusher = thread("flush", move || flusher.run().unwrap_or_else(of_flush))?;
         Ok(Self { server, watch, outbox, inbound, ids, flush, faults, raft, apply, flusher, has_left, was_removed, _dir: dir })
     }

@@ -1,5 +1,5 @@
 //! The apply thread: applies committed entries in batches and delivers the outcomes to waiting
-//! requests.
+//! requests. The only member of a cluster applies single entries on the raft thread: see [`SharedApplyLoop`].
 
 use std::{
     sync::Arc,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::apply_progress::ApplyProgress;
 use crate::{
@@ -26,7 +26,7 @@ use crate::{
         watch::watch_loop::WatchHandle,
     },
 };
-use quorate_raft::Committed;
+use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Applier, Effect, Fault, Reads},
     membership::Membership,
@@ -72,18 +72,42 @@ pub struct ApplyLoop {
     pub leader: u64,
 }
 
-impl ApplyLoop {
-    /// Runs until the node loop has ended.
-    ///
-    /// # Errors
-    /// The [`Fault`] for which the member must stop.
-    pub fn run(mut self) -> Result<(), Fault> {
-        while let Some(task) = self.tasks.blocking_recv() {
-            self.take(task)?;
-        }
-        Ok(())
+/// The apply loop of a running member, which two threads may use in turn.
+pub(crate) struct SharedApplyLoop {
+    /// `None` after a fault, so that nothing more is applied.
+    apply: Mutex<Option<ApplyLoop>>,
+    on_fault: Box<dyn Fn(Fault) + Send + Sync>,
+}
+
+impl SharedApplyLoop {
+    /// Returns the loop, and the work of the apply thread. That ends after the node loop.
+    pub(crate) fn new(mut apply: ApplyLoop, on_fault: impl Fn(Fault) + Send + Sync + 'static) -> (Arc<Self>, impl FnOnce()) {
+        let mut tasks = std::mem::replace(&mut apply.tasks, unbounded_channel().1);
+        let shared = Arc::new(Self { apply: Mutex::new(Some(apply)), on_fault: Box::new(on_fault) });
+        (Arc::clone(&shared), move || {
+            while let Some(task) = tasks.blocking_recv() {
+                shared.run(&mut shared.apply.lock(), |apply| apply.take(task));
+            }
+        })
     }
 
+    /// Applies a proposal on the calling thread if no task comes before it. Returns whether it did.
+    ///
+    /// For a single client, waking the apply thread would be a fifth of the CPU time of a put.
+    pub(crate) fn try_apply(&self, entry: &Committed) -> bool {
+        // Within one term, the only member has no other tasks than entries.
+        let is_next = |apply: &ApplyLoop| (apply.progress.index() + 1, apply.progress.term()) == (entry.index, entry.term);
+        let idle = self.apply.try_lock().filter(|apply| entry.kind == EntryKind::Proposal && apply.as_ref().is_some_and(is_next));
+        idle.map(|mut apply| self.run(&mut apply, |apply| apply.entries(std::slice::from_ref(entry), apply.clock.now())))
+            .is_some()
+    }
+
+    fn run(&self, slot: &mut Option<ApplyLoop>, work: impl FnOnce(&mut ApplyLoop) -> Result<(), Fault>) {
+        *slot = slot.take().and_then(|mut apply| work(&mut apply).map(|()| apply).map_err(&self.on_fault).ok());
+    }
+}
+
+impl ApplyLoop {
     /// Does the next task, if there is one. Returns whether it installed a snapshot.
     ///
     /// # Errors

@@ -125,6 +125,8 @@ pub struct NodeLoop {
     published: Arc<PublishedStatus>,
     leadership: watch::Sender<Leadership>,
     wiring: Wiring,
+    /// Applies an entry at once if it can. Only a member that is alone uses it, because it sends no heartbeats.
+    pub(crate) try_apply: Box<dyn Fn(&Committed) -> bool + Send>,
     queued_proposals: QueuedProposals,
     forwarded: ForwardedProposals,
     queued_changes: QueuedChanges,
@@ -184,6 +186,7 @@ impl NodeLoop {
             published,
             leadership: leadership_out,
             wiring,
+            try_apply: Box::new(|_| false),
             queued_proposals: QueuedProposals::default(),
             forwarded: ForwardedProposals::default(),
             queued_changes: QueuedChanges::default(),
@@ -524,7 +527,9 @@ impl NodeLoop {
             committed.iter().filter_map(|entry| Proposal::id_of(&entry.data)).for_each(|id| self.forwarded.committed(id));
         }
         self.backlog.push(last.index, committed.iter().map(|entry| entry.data.len()).sum());
-        (self.wiring.apply)(ApplyTask::Entries(committed));
+        if !(self.is_alone && committed.len() == 1 && (self.try_apply)(last)) {
+            (self.wiring.apply)(ApplyTask::Entries(committed));
+        }
     }
 
     fn write(&mut self, write: LogWrite) -> Result<(), LogFault> {
