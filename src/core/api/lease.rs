@@ -283,6 +283,7 @@ impl Renewals {
     /// Returns the next response. Requests that are available at the same time are renewed together.
     async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
         if self.responses.is_empty() {
+            self.requests.end_long_turn().await;
             while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
                 let next = self.requests.next();
                 match if self.ids.is_empty() { Some(next.await) } else { next.now_or_never() } {

@@ -30,7 +30,7 @@ mod threads;
 mod tls_files;
 mod upkeep;
 
-use std::{num::NonZero, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use tokio::{runtime::Handle, sync::watch, time::timeout};
@@ -90,10 +90,7 @@ pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> R
     // members then, because it needs them for the repair.
     config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let mut threads = RuntimeThreads::default();
-    let mut start = |name| threads.start(name).map_err(ServeError::Runtime);
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let clients = (0..cores).map(|_| start("client")).collect::<Result<_, _>>()?;
-    let ended = serve(&config, &stop, hooks, &Runtimes { clients, peers: start("peer")?, jobs: start("jobs")? });
+    let ended = serve(&config, &stop, hooks, &threads.start_all().map_err(ServeError::Runtime)?);
     drop(threads);
     ended.map_err(|error| repair::mark_if_damaged(&config, error))
 }

@@ -15,12 +15,14 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+use super::ports::Runtimes;
 use crate::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local tasks
 /// first, so clients that send very many requests would delay the responses of all others.
 const GLOBAL_QUEUE_INTERVAL: u32 = 2;
-/// A busy runtime checks its sockets after this many tasks. With the default of 61, a request could wait that many turns.
+/// A busy runtime checks its sockets after this many tasks. One task of a client may take milliseconds.
+const CLIENT_EVENT_INTERVAL: u32 = 2;
 const EVENT_INTERVAL: u32 = 16;
 /// How long running blocking reads may take at the end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -33,12 +35,18 @@ pub(super) struct RuntimeThreads {
 }
 
 impl RuntimeThreads {
-    /// Starts a thread, and returns its runtime.
-    pub(super) fn start(&mut self, name: &str) -> io::Result<Handle> {
+    /// Starts the threads: one for the clients on each core that this process may use, and two others.
+    pub(super) fn start_all(&mut self) -> io::Result<Runtimes> {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let clients = (0..cores).map(|_| self.start("client", CLIENT_EVENT_INTERVAL)).collect::<io::Result<_>>()?;
+        Ok(Runtimes { clients, peers: self.start("peer", EVENT_INTERVAL)?, jobs: self.start("jobs", EVENT_INTERVAL)? })
+    }
+
+    fn start(&mut self, name: &str, event_interval: u32) -> io::Result<Handle> {
         let runtime = Builder::new_current_thread()
             .thread_name(name)
             .global_queue_interval(GLOBAL_QUEUE_INTERVAL)
-            .event_interval(EVENT_INTERVAL)
+            .event_interval(event_interval)
             .enable_all()
             .build()?;
         let (handle, stop) = (runtime.handle().clone(), self.stop.clone());

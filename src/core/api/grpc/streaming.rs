@@ -28,12 +28,20 @@ pub(crate) struct Requests<B> {
     bytes_max: usize,
     /// What has arrived and is not decoded yet.
     buffer: BytesMut,
+    bytes_in_turn: usize,
 }
 
 impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Requests<B> {
     /// Accepts messages of up to `bytes_max`. Fails like [`check_encoding`].
     pub(crate) fn new(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Self, Status> {
-        check_encoding(headers).map(|()| Self { body, bytes_max, buffer: BytesMut::new() })
+        check_encoding(headers).map(|()| Self { body, bytes_max, buffer: BytesMut::new(), bytes_in_turn: 0 })
+    }
+
+    /// Lets other connections run after large messages. The body does that too, but not if the wait for it is cancelled.
+    pub(crate) async fn end_long_turn(&mut self) {
+        if std::mem::take(&mut self.bytes_in_turn) > JOINED_BYTES {
+            tokio::task::yield_now().await;
+        }
     }
 
     /// Returns the next message, or `None` if the client has sent all. Cancelling the wait loses nothing.
@@ -46,6 +54,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Requests<B> {
                 && let Some(message) = self.buffer.get(..PREFIX_BYTES + length)
             {
                 let message = decode_message(message)?;
+                self.bytes_in_turn += length;
                 self.buffer.advance(PREFIX_BYTES + length);
                 if self.buffer.is_empty() {
                     self.buffer = BytesMut::new();
@@ -112,5 +121,45 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
             message.append_to(&mut data);
         }
         Poll::Ready(Some(Ok(Frame::data(data.into()))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::{FutureExt, stream};
+    use http_body_util::{BodyExt, StreamBody};
+    use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+    use tonic::Code;
+
+    use super::*;
+
+    const TWO_RENEWALS: [u8; 14] = [0, 0, 0, 0, 2, 8, 7, 0, 0, 0, 0, 2, 8, 9];
+
+    fn read(bytes: &[u8], frame_bytes: usize) -> Result<Vec<i64>, Code> {
+        let frames = bytes.chunks(frame_bytes).map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part))));
+        let mut requests = Requests::new(&HeaderMap::new(), StreamBody::new(stream::iter(frames)), 100).unwrap();
+        let messages = std::iter::from_fn(|| requests.next::<LeaseKeepAliveRequest>().now_or_never().unwrap().transpose());
+        messages.map(|message| message.map(|message| message.id).map_err(|status| status.code())).collect()
+    }
+
+    #[test]
+    fn messages_may_be_cut_into_frames_anywhere() {
+        (1..=14).for_each(|frame_bytes| assert_eq!(read(&TWO_RENEWALS, frame_bytes), Ok(vec![7, 9])));
+    }
+
+    #[test]
+    fn bad_messages_end_the_stream_with_an_error() {
+        assert_eq!(read(&TWO_RENEWALS[..13], 4), Err(Code::Internal));
+        assert_eq!(read(&[0, 0, 0, 0, 101], 4), Err(Code::ResourceExhausted));
+        quorate_testing::mangle::never_panics(&[TWO_RENEWALS.to_vec()], |bytes| drop(read(bytes, 3)));
+    }
+
+    #[test]
+    fn responses_before_an_error_are_sent_and_later_ones_are_not() {
+        let renewed = |id| Ok(LeaseKeepAliveResponse { id, ..Default::default() });
+        let response = respond_with_stream(Ok(stream::iter([renewed(7), Err(Status::not_found("")), renewed(9)])));
+        let body = response.into_body().collect().now_or_never().unwrap().unwrap();
+        assert_eq!(body.trailers().unwrap()["grpc-status"], "5");
+        assert_eq!(*body.to_bytes(), [0, 0, 0, 0, 2, 16, 7]);
     }
 }

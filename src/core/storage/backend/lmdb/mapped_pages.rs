@@ -41,3 +41,26 @@ fn addresses_of_map(env: &Env<WithoutTls>) -> Option<Range<usize>> {
         map.contains(&key.as_ptr().addr()).then_some(map)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::backend::{Durable, Lmdb, Table};
+
+    #[test]
+    fn growth_releases_the_pages_and_readers_keep_their_rows() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, value) = (directory.path().join("db"), vec![7; 16 << 20]);
+        let resident_kib = || -> usize {
+            let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+            let (_, map) = maps.split_once(&format!("{}\n", path.display())).unwrap();
+            map.split_once("Rss:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+        };
+        let disk = Lmdb::open_unsynced(&path).unwrap();
+        disk.commit(&mut |batch| batch.put(Table::Meta, b"a", &value)).unwrap();
+        let reader = disk.read().unwrap();
+        let row = reader.get(Table::Meta, b"a").unwrap().unwrap();
+        disk.commit(&mut |batch| batch.put(Table::Meta, b"b", &value)).unwrap();
+        assert!(resident_kib() < 4096, "{} KiB", resident_kib());
+        assert!(row == value);
+    }
+}
