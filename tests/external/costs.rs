@@ -23,7 +23,8 @@ const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their calls outside of the measured functions.
 const ALLOCATING: [(&str, f64); 3] = [("::__rust_alloc", 8.0), ("::__rust_alloc_zeroed", 8.0), ("::__rust_realloc", 20.0)];
 const REQUESTS: u32 = 400;
-const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::batch"];
+/// None of them may call another: Valgrind would stop counting there.
+const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::take"];
 
 #[tokio::test]
 #[ignore = "Valgrind needs the cores to itself; `.ci/run` runs it alone"]
