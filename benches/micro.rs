@@ -86,7 +86,7 @@ fn apply_put(bencher: Bencher<'_, '_>, count: u64) {
     bencher.bench_local(|| store.applier.apply(&entries.next().unwrap(), |_| Reads::NONE).unwrap());
 }
 
-#[divan::bench(args = KEYS)]
+#[divan::bench(args = KEYS, sample_size = 1000)]
 fn index_get(bencher: Bencher<'_, '_>, count: u64) {
     let (store, mut keys) = (Store::with_keys(count), keys(count));
     bencher.bench_local(|| store.view().get(&keys.next().unwrap()).unwrap().unwrap());
