@@ -42,7 +42,7 @@ async fn each_watch_response_is_a_chunk_of_its_own() {
     let watch = json!({"create_request": {"key": "YQ=="}}).to_string();
     let mut events = send(&endpoint, post("/v3/watch", &[], watch)).await;
     assert_eq!(next_line(&mut events).await.unwrap()["result"]["created"], true);
-    for value in ["MQ==", &BASE64_STANDARD.encode([7; 100_000]), "Mg=="] {
+    for value in ["MQ==", "Mg=="] {
         assert_eq!(call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ==", "value": value})).await.0, 200);
         assert_eq!(next_line(&mut events).await.unwrap()["result"]["events"][0]["kv"]["value"], value);
     }
@@ -218,4 +218,26 @@ async fn unfinished_messages_use_bounded_memory() {
     assert_eq!(call(&member.endpoint(), "/v3/kv/put", &[], &json!({"key": "YQ=="})).await.0, 200);
     let grown = member.anonymous_bytes().saturating_sub(before);
     assert!(grown < 100 << 20, "{grown} bytes");
+}
+
+#[tokio::test]
+async fn large_and_small_events_keep_their_order() {
+    let cluster = Cluster::single().await;
+    let watch = json!({"create_request": {"key": "YQ=="}}).to_string();
+    let mut events = send(&cluster.members[0].endpoint(), post("/v3/watch", &[], watch)).await;
+    assert_eq!(next_line(&mut events).await.unwrap()["result"]["created"], true);
+    let (mut clients, values) = (cluster.clients().await, [vec![1; 100_000], vec![2], vec![3; 100_000]]);
+    for value in &values {
+        put(&mut clients, "a", value.clone()).await;
+    }
+    // The client returns a large chunk in pieces.
+    let (mut line, mut received) = (Vec::new(), Vec::new());
+    while received.len() < values.len() {
+        line.extend(timeout(DEADLINE, events.body_mut().frame()).await.unwrap().unwrap().unwrap().into_data().unwrap());
+        if line.ends_with(b"\n") {
+            let response: Value = serde_json::from_slice(&std::mem::take(&mut line)).unwrap();
+            received.extend(response["result"]["events"].as_array().unwrap().iter().map(|event| event["kv"]["value"].clone()));
+        }
+    }
+    assert_eq!(received, values.map(|value| BASE64_STANDARD.encode(value)));
 }
