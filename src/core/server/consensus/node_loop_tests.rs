@@ -555,7 +555,7 @@ fn commit_of_a_write_may_wait_but_not_that_of_a_removal() {
     voter.lead();
     for index in [4, 5] {
         voter.handle.queue_proposal(index, "put".into()).unwrap();
-        assert_eq!(announced_after(&mut voter, index), 4);
+        assert_eq!(announced_after(&mut voter, index), index - 1, "only its append has announced the write before it");
     }
     voter.handle.queue_change(6, MembershipChange::Remove(2), Bytes::new()).unwrap();
     assert_eq!(announced_after(&mut voter, 6), 6);
