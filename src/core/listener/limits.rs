@@ -46,7 +46,7 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
     slots: Arc<Semaphore>,
-    /// The runtimes for connections. Each connection holds a clone of its own.
+    /// The runtimes for connections. A connection holds a clone of the one that it runs on.
     threads: Arc<[Arc<Handle>]>,
     pub(super) streams_max: u32,
     /// The interval and the timeout of pings.
