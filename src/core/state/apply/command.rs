@@ -158,50 +158,30 @@ impl Command {
 
     /// The size of the encoded operation, in bytes.
     pub fn body_len(&self) -> usize {
-        match self {
-            Self::Put(m) => Message::encoded_len(m),
-            Self::DeleteRange(m) => Message::encoded_len(m),
-            Self::Txn(m) => Message::encoded_len(m),
-            Self::Compact(m) => Message::encoded_len(m),
-            Self::LeaseGrant(m) => Message::encoded_len(m),
-            Self::LeaseRevoke(m) => Message::encoded_len(m),
-            Self::Alarm(m) => Message::encoded_len(m),
-            Self::LeaseCheckpoint(m) => Message::encoded_len(m),
-            Self::ClusterVersion(m) => Message::encoded_len(m),
-            Self::MemberAttributes(m) => Message::encoded_len(m),
-            Self::MemberUpdate(m) => Message::encoded_len(m),
-            Self::LeaseExpire(m) => Message::encoded_len(m),
-            Self::ClusterOrigin(m) => Message::encoded_len(m),
-            Self::Tree(m) => Message::encoded_len(m),
-            Self::Format(m) => Message::encoded_len(m),
-            Self::Nothing | Self::EndEtcdMode => 0,
-            Self::Quota(m) => Message::encoded_len(m),
-            Self::Downgrade(m) => Message::encoded_len(m),
-            Self::Auth(command) => auth_body(command).encoded_len(),
-        }
+        self.body().encoded_len()
     }
 
-    fn encode_body(&self, out: &mut Vec<u8>) {
+    fn body(&self) -> &dyn Body {
         match self {
-            Self::Put(m) => m.encode_raw(out),
-            Self::DeleteRange(m) => m.encode_raw(out),
-            Self::Txn(m) => m.encode_raw(out),
-            Self::Compact(m) => m.encode_raw(out),
-            Self::LeaseGrant(m) => m.encode_raw(out),
-            Self::LeaseRevoke(m) => m.encode_raw(out),
-            Self::Alarm(m) => m.encode_raw(out),
-            Self::LeaseCheckpoint(m) => m.encode_raw(out),
-            Self::ClusterVersion(m) => m.encode_raw(out),
-            Self::MemberAttributes(m) => m.encode_raw(out),
-            Self::MemberUpdate(m) => m.encode_raw(out),
-            Self::LeaseExpire(m) => m.encode_raw(out),
-            Self::ClusterOrigin(m) => m.encode_raw(out),
-            Self::Tree(m) => m.encode_raw(out),
-            Self::Format(m) => m.encode_raw(out),
-            Self::Nothing | Self::EndEtcdMode => {}
-            Self::Quota(m) => m.encode_raw(out),
-            Self::Downgrade(m) => m.encode_raw(out),
-            Self::Auth(command) => auth_body(command).encode_to(out),
+            Self::Put(m) => m,
+            Self::DeleteRange(m) => m,
+            Self::Txn(m) => m,
+            Self::Compact(m) => m,
+            Self::LeaseGrant(m) => m,
+            Self::LeaseRevoke(m) => m,
+            Self::Alarm(m) => m,
+            Self::LeaseCheckpoint(m) => m,
+            Self::ClusterVersion(m) => m,
+            Self::MemberAttributes(m) => m,
+            Self::MemberUpdate(m) => m,
+            Self::LeaseExpire(m) => m,
+            Self::ClusterOrigin(m) => m,
+            Self::Tree(m) => m,
+            Self::Format(m) => m,
+            Self::Nothing | Self::EndEtcdMode => &(),
+            Self::Quota(m) => m,
+            Self::Downgrade(m) => m,
+            Self::Auth(command) => auth_body(command),
         }
     }
 
@@ -348,7 +328,7 @@ impl Proposal {
         header.encode_raw(&mut out);
         encode_key(tag, WireType::LengthDelimited, &mut out);
         encode_varint(body_len as u64, &mut out);
-        self.command.encode_body(&mut out);
+        self.command.body().encode_to(&mut out);
         out.into()
     }
 
