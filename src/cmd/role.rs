@@ -4,7 +4,7 @@ use super::support::{
     client::call,
     context::Context,
     error::CliError,
-    key::{bytes, prefix_end, text},
+    key::{bytes, prefix_end, text, texts},
     output::{AuthReply, Reply, write_range},
 };
 use bytes::Bytes;
@@ -107,28 +107,22 @@ impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
             Self::Add { args } => {
-                let [name] = &args[..] else {
-                    return Err(CliError::bad_args("role add command requires role name as its argument"));
-                };
-                let (session, name) = (context.session()?, text(name));
+                let [name] = texts(&args, "role add command requires role name as its argument")?;
+                let session = context.session()?;
                 let request = AuthRoleAddRequest { name: name.clone() };
                 let header = call!(session.client, AtMostOnce, auth.role_add(request)).await?.header;
                 session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} created"), header: &header }))
             }
             Self::Delete { args } => {
-                let [name] = &args[..] else {
-                    return Err(CliError::bad_args("role delete command requires role name as its argument"));
-                };
-                let (session, name) = (context.session()?, text(name));
+                let [name] = texts(&args, "role delete command requires role name as its argument")?;
+                let session = context.session()?;
                 let request = AuthRoleDeleteRequest { role: name.clone() };
                 let header = call!(session.client, AtMostOnce, auth.role_delete(request)).await?.header;
                 session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} deleted"), header: &header }))
             }
             Self::Get { args } => {
-                let [name] = &args[..] else {
-                    return Err(CliError::bad_args("role get command requires role name as its argument"));
-                };
-                let (session, name) = (context.session()?, text(name));
+                let [name] = texts(&args, "role get command requires role name as its argument")?;
+                let session = context.session()?;
                 let request = AuthRoleGetRequest { role: name.clone() };
                 let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
                 session.output.print(Reply::Auth(AuthReply::Role { name: &name, reply: &reply }))

@@ -4,7 +4,7 @@ use super::support::{
     client::call,
     context::Context,
     error::{CliError, Kind},
-    key::text,
+    key::texts,
     output::{self, AuthReply, Reply},
     terminal,
 };
@@ -12,7 +12,7 @@ use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{
         AuthRoleGetRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
-        AuthUserGrantRoleRequest, AuthUserListRequest, AuthUserRevokeRoleRequest,
+        AuthUserGrantRoleRequest, AuthUserListRequest, AuthUserRevokeRoleRequest, ResponseHeader,
     },
 };
 use std::ffi::OsString;
@@ -97,10 +97,8 @@ impl Verb {
             }
             Self::Get { args, detail } => get(context, &args, detail).await,
             Self::Delete { args } => {
-                let [name] = &args[..] else {
-                    return Err(CliError::bad_args("user delete command requires user name as its argument"));
-                };
-                let (session, name) = (context.session()?, text(name));
+                let [name] = texts(&args, "user delete command requires user name as its argument")?;
+                let session = context.session()?;
                 let request = AuthUserDeleteRequest { name: name.clone() };
                 let header = call!(session.client, AtMostOnce, auth.user_delete(request)).await?.header;
                 done(&session.output, &format!("User {name} deleted"), &header)
@@ -114,10 +112,7 @@ impl Verb {
                 session.output.print(Reply::Auth(AuthReply::Users(&reply)))
             }
             Self::Passwd { args, interactive } => {
-                let [name] = &args[..] else {
-                    return Err(CliError::bad_args("user passwd command requires user name as its argument"));
-                };
-                let name = text(name);
+                let [name] = texts(&args, "user passwd command requires user name as its argument")?;
                 // The new password is asked for before that of the logged-in user, as in etcdctl.
                 // Scripts rely on that order.
                 let password = new_password(&name, interactive)?;
@@ -127,19 +122,15 @@ impl Verb {
                 done(&session.output, "Password updated", &reply.header)
             }
             Self::GrantRole { args } => {
-                let [user, role] = &args[..] else {
-                    return Err(CliError::bad_args("user grant command requires user name and role name as its argument"));
-                };
-                let (session, user, role) = (context.session()?, text(user), text(role));
+                let [user, role] = texts(&args, "user grant command requires user name and role name as its argument")?;
+                let session = context.session()?;
                 let request = AuthUserGrantRoleRequest { user: user.clone(), role: role.clone() };
                 let header = call!(session.client, AtMostOnce, auth.user_grant_role(request)).await?.header;
                 done(&session.output, &format!("Role {role} is granted to user {user}"), &header)
             }
             Self::RevokeRole { args } => {
-                let [user, role] = &args[..] else {
-                    return Err(CliError::bad_args("user revoke-role requires user name and role name as its argument"));
-                };
-                let (session, user, role) = (context.session()?, text(user), text(role));
+                let [user, role] = texts(&args, "user revoke-role requires user name and role name as its argument")?;
+                let session = context.session()?;
                 let request = AuthUserRevokeRoleRequest { name: user.clone(), role: role.clone() };
                 let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request)).await?.header;
                 done(&session.output, &format!("Role {role} is revoked from user {user}"), &header)
@@ -148,11 +139,7 @@ impl Verb {
     }
 }
 
-fn done(
-    output: &output::Output,
-    text: &str,
-    header: &Option<quorate_proto::etcdserverpb::ResponseHeader>,
-) -> Result<(), CliError> {
+fn done(output: &output::Output, text: &str, header: &Option<ResponseHeader>) -> Result<(), CliError> {
     output.print(Reply::Auth(AuthReply::Done { text, header }))
 }
 
@@ -163,10 +150,7 @@ async fn add(
     new_user_password: String,
     no_password: bool,
 ) -> Result<(), CliError> {
-    let [given] = args else {
-        return Err(CliError::bad_args("user add command requires user name as its argument"));
-    };
-    let given = text(given);
+    let [given] = texts(args, "user add command requires user name as its argument")?;
     let (name, password) = match given.split_once(':') {
         _ if no_password => (given, String::new()),
         _ if !new_user_password.is_empty() => (given, new_user_password),
@@ -185,10 +169,8 @@ async fn add(
 }
 
 async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), CliError> {
-    let [name] = args else {
-        return Err(CliError::bad_args("user get command requires user name as its argument"));
-    };
-    let (session, name) = (context.session()?, text(name));
+    let [name] = texts(args, "user get command requires user name as its argument")?;
+    let session = context.session()?;
     let request = AuthUserGetRequest { name: name.clone() };
     let reply = call!(session.client, Idempotent, auth.user_get(request)).await?;
     if !detail {

@@ -54,8 +54,7 @@ impl Args {
         if context.personality == Personality::Etcdctl {
             return plain(context, member_id(&self.args)?).await;
         }
-        let [who] = &self.args[..] else { return Err(CliError::bad_args("member ID is not provided")) };
-        let who = key::text(who);
+        let [who] = key::texts(&self.args, "member ID is not provided")?;
         let even_if_quorum_is_lost = self.even_if_quorum_is_lost;
         let options =
             guided::Options { dry_run: self.dry_run, timeout: self.timeout, peer_urls: String::new(), possibly_removed: None };

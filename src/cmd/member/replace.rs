@@ -49,10 +49,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [old, name] = &self.args[..] else {
-            return Err(CliError::bad_args("replace needs the old member and the name of the new one"));
-        };
-        let (old, name) = (key::text(old), key::text(name));
+        let [old, name] = key::texts(&self.args, "replace needs the old member and the name of the new one")?;
         let new = new_member(name, peer_urls(&self.peer_urls)?, true);
         let options = guided::Options {
             dry_run: self.dry_run,

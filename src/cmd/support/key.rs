@@ -18,6 +18,11 @@ pub(crate) fn text(arg: &OsStr) -> String {
     String::from_utf8_lossy(arg.as_bytes()).into_owned()
 }
 
+/// Exactly `N` arguments as [`text`]. `needs` is the command's error text for any other number.
+pub(crate) fn texts<const N: usize>(args: &[OsString], needs: &str) -> Result<[String; N], CliError> {
+    if args.len() == N { Ok(std::array::from_fn(|at| text(&args[at]))) } else { Err(CliError::bad_args(needs)) }
+}
+
 /// The key and range end of `<key> [range_end]` with `--prefix` or `--from-key`. `needs` is the
 /// command's error text for a missing key, and for more than `args_max` arguments.
 ///
