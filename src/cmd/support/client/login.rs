@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use quorate_core::config::UserPassword;
 use quorate_proto::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
 use tonic::{
     Request, Status,
@@ -16,11 +17,7 @@ use tonic::{
     transport::Channel,
 };
 
-use crate::cmd::support::{
-    args::global::Global,
-    error::{CliError, Kind},
-    terminal,
-};
+use crate::cmd::support::{args::global::Global, error::CliError, terminal};
 
 /// Metadata key of the token.
 const TOKEN: &str = "token";
@@ -34,22 +31,10 @@ const OLD_REVISION: &str = "etcdserver: revision of auth store is old";
 /// certificate.
 const REFRESH_WITHOUT_TOKEN: [&str; 2] = ["etcdserver: user name not found", "etcdserver: permission denied"];
 
-#[derive(Clone)]
-pub(crate) struct User {
-    name: String,
-    password: String,
-}
-
-impl std::fmt::Debug for User {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("User").field("name", &self.name).finish_non_exhaustive()
-    }
-}
-
 /// The token that all requests of a client carry, and the user to get a new one for.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Login {
-    user: Option<User>,
+    user: Option<UserPassword>,
     token: Arc<RwLock<Option<MetadataValue<Ascii>>>>,
 }
 
@@ -75,7 +60,7 @@ impl Login {
     /// # Errors
     /// The server refuses the login. Disabled authentication is no error.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
-        let Some(User { name, password }) = self.user.clone() else { return Ok(None) };
+        let Some(UserPassword { name, password }) = self.user.clone() else { return Ok(None) };
         let request = AuthenticateRequest { name, password };
         let answer = match AuthClient::new(channel).authenticate(request).await {
             Ok(answer) => answer.into_inner(),
@@ -104,19 +89,18 @@ impl Login {
     }
 }
 
-fn user(global: &Global) -> Result<Option<User>, CliError> {
+fn user(global: &Global) -> Result<Option<UserPassword>, CliError> {
     let (name, password) = match global.user.split_once(':') {
         _ if global.user.is_empty() => return Ok(None),
         _ if !global.password.is_empty() => (global.user.as_str(), global.password.clone()),
         Some((name, password)) => (name, password.to_owned()),
         None => {
             let asked = terminal::ask_password("Password: ");
-            let asked =
-                asked.map_err(|error| CliError::new(Kind::BadArgs, format!("failed to ask for the password: {error}")))?;
+            let asked = asked.map_err(|error| CliError::bad_args(format!("failed to ask for the password: {error}")))?;
             (global.user.as_str(), asked)
         }
     };
-    Ok(Some(User { name: name.to_owned(), password }))
+    Ok(Some(UserPassword { name: name.to_owned(), password }))
 }
 
 impl Interceptor for Login {
@@ -142,7 +126,7 @@ mod tests {
 
     #[test]
     fn users_log_in_after_authentication_was_enabled() {
-        let user = User { name: "root".to_owned(), password: "secret".to_owned() };
+        let user = UserPassword { name: "root".to_owned(), password: "secret".to_owned() };
         let login = Login { user: Some(user), token: Arc::default() };
         let denied = Status::permission_denied("etcdserver: permission denied");
         // The name in the client's certificate is that of a user.
