@@ -102,7 +102,7 @@ impl Client {
             .keep_alive_timeout(self.global.keepalive_timeout)
             .connect_with_connector(connector)
             .await
-            .map_err(|error| root_cause(&error))?;
+            .map_err(|error| root_cause(&error).to_string())?;
         let connection = Connection {
             channel,
             login: self.login.clone(),

@@ -33,7 +33,7 @@ use futures_util::future::BoxFuture;
 pub(crate) use http_page::fetch_page;
 use login::Login;
 use parking_lot::Mutex;
-use quorate_core::security::tls::ClientTls;
+use quorate_core::security::tls::{ClientTls, connect::root_cause};
 use quorate_proto::etcdserverpb::{
     auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
     maintenance_client::MaintenanceClient, watch_client::WatchClient,
@@ -41,7 +41,7 @@ use quorate_proto::etcdserverpb::{
 use quorate_proto::{
     storage::storage_client::StorageClient, v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient,
 };
-use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
     Code, Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel,
@@ -377,21 +377,12 @@ pub(crate) fn require_leader<T>(request: &mut Request<T>) {
 
 /// The text of a failed call. tonic's own text is vague, so the root cause is added.
 fn failure_text(status: &Status) -> String {
-    let (text, cause) = (rpc_error::text(status), root_cause(status));
+    let (text, cause) = (rpc_error::text(status), root_cause(status).to_string());
     if rpc_error::is_connection_error(status) && !text.contains(&cause) { format!("{text}: {cause}") } else { text }
 }
 
 fn is_timeout(status: &Status) -> bool {
     matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
-}
-
-/// The root cause of a failed connection. The outer errors only report "transport error".
-fn root_cause(error: &dyn Error) -> String {
-    let mut error = error;
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error.to_string()
 }
 
 #[cfg(test)]

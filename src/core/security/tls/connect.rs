@@ -184,12 +184,17 @@ impl Service<Name> for Resolved {
     }
 }
 
+/// Returns the root cause of a failed connection. The outer errors only report "transport error".
+pub fn root_cause<'e>(mut error: &'e (dyn std::error::Error + 'static)) -> &'e (dyn std::error::Error + 'static) {
+    while let Some(source) = error.source() {
+        error = source;
+    }
+    error
+}
+
 /// Returns the innermost cause of the connector's error.
 fn innermost(error: impl std::error::Error + 'static) -> io::Error {
-    let mut cause: &(dyn std::error::Error + 'static) = &error;
-    while let Some(below) = cause.source() {
-        cause = below;
-    }
+    let cause = root_cause(&error);
     match cause.downcast_ref::<io::Error>() {
         Some(error) => match error.raw_os_error() {
             Some(code) => io::Error::from_raw_os_error(code),

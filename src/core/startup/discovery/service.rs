@@ -31,7 +31,7 @@ use crate::http_limits::{self, Windows};
 use crate::{
     clock,
     config::{InitialMember, ServiceDiscovery},
-    security::tls::{ClientTls, connect::Connector},
+    security::tls::{ClientTls, connect},
 };
 
 /// How long the service may be unreachable.
@@ -56,7 +56,7 @@ const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
 pub async fn join(from: &ServiceDiscovery, id: u64, member: &InitialMember) -> Result<Vec<InitialMember>, DiscoveryError> {
     let mut service = Service { from, tls: tls(from)?, next: 0, calls: None };
     for url in &from.endpoints {
-        Connector::new(url, service.tls.as_ref()).map_err(DiscoveryError::BadEndpoint)?;
+        connect::Connector::new(url, service.tls.as_ref()).map_err(DiscoveryError::BadEndpoint)?;
     }
     let size = service.size().await?;
     let registered = service.registered().await?;
@@ -156,10 +156,8 @@ impl Service<'_> {
         let key = registry::size_key(&self.from.token);
         let answer = self.range("read the size", RangeRequest { key, ..RangeRequest::default() }).await?;
         let token = &self.from.token;
-        match answer.kvs.first() {
-            Some(kv) => registry::parse_size(token, &kv.value),
-            None => Err(DiscoveryError::NoSize { token: token.clone() }),
-        }
+        let kv = answer.kvs.first().ok_or_else(|| DiscoveryError::NoSize { token: token.clone() })?;
+        registry::parse_size(token, &kv.value)
     }
 
     async fn registered(&mut self) -> Result<Registered, DiscoveryError> {
@@ -303,13 +301,13 @@ impl Service<'_> {
     async fn connect(&self) -> Result<Channel, String> {
         let url = &self.from.endpoints[self.next % self.from.endpoints.len()];
         let failed = |reason: String| format!("{url}: {reason}");
-        let connector = Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;
+        let connector = connect::Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;
         let endpoint = http_limits::endpoint(connector.uri(), Windows::CLIENT)
             .http2_keep_alive_interval(self.from.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.from.keepalive_timeout);
         let limit = self.from.dial_timeout;
         match tokio::time::timeout(limit, endpoint.connect_with_connector(connector)).await {
-            Ok(connected) => connected.map_err(|error| failed(innermost(&error))),
+            Ok(connected) => connected.map_err(|error| failed(connect::root_cause(&error).to_string())),
             Err(_) => Err(failed(format!("no connection within {limit:?}"))),
         }
     }
@@ -330,7 +328,8 @@ enum Failure {
 
 impl Failure {
     fn of(status: &Status) -> Self {
-        let reason = if status.message().is_empty() { innermost(status) } else { status.message().to_owned() };
+        let reason =
+            if status.message().is_empty() { connect::root_cause(status).to_string() } else { status.message().to_owned() };
         match status.code() {
             _ if TOKEN_EXPIRED.contains(&reason.as_str()) => Self::Temporary(reason),
             Code::InvalidArgument
@@ -341,15 +340,6 @@ impl Failure {
             _ => Self::Temporary(reason),
         }
     }
-}
-
-/// Returns the innermost cause; the outer errors only report that the connection failed.
-fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut error = error;
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error.to_string()
 }
 
 #[cfg(test)]
