@@ -12,8 +12,8 @@ use tonic::{Request, Response, Status};
 use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
-    observe, queue,
-    queue::Joined,
+    observe,
+    queue::{self, Joined},
     queue_entry::{Queue, QueueEntry, proclaim, resign},
     waiting_call::{Responder, spawn_call},
 };
@@ -75,16 +75,7 @@ impl election_server::Election for ElectionService {
 /// The key remains only if the client receives the response, or was the leader before.
 async fn campaign(client: CallerClient, request: CampaignRequest, mut responder: Responder<CampaignResponse>) {
     let CampaignRequest { name, lease, value } = request;
-    let entry = match client.lease_or_new(lease).await {
-        Ok(lease) => QueueEntry::new(&name, lease),
-        Err(status) => {
-            responder.send(Err(status));
-            return;
-        }
-    };
-    // This runs to its end even if the client disconnects. The key may have been created and must
-    // be deleted then.
-    let joined = match queue::join(&client, &entry, value.clone(), lease == 0).await {
+    let (entry, joined) = match queue::join(&client, &name, lease, value.clone()).await {
         Ok(joined) => joined,
         Err(status) => {
             responder.send(Err(status));

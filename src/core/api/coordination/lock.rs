@@ -9,8 +9,7 @@ use tonic::{Request, Response, Status};
 use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
-    queue,
-    queue::Joined,
+    queue::{self, Joined},
     queue_entry::QueueEntry,
     waiting_call::{Responder, spawn_call},
 };
@@ -45,16 +44,7 @@ impl lock_server::Lock for LockService {
 ///
 /// The key remains only if the client receives the response, or held the lock before.
 async fn lock(client: CallerClient, request: LockRequest, mut responder: Responder<LockResponse>) {
-    let entry = match client.lease_or_new(request.lease).await {
-        Ok(lease) => QueueEntry::new(&request.name, lease),
-        Err(status) => {
-            responder.send(Err(status));
-            return;
-        }
-    };
-    // This runs to its end even if the client disconnects. The key may have been created and must
-    // be deleted then.
-    let joined = match queue::join(&client, &entry, bytes::Bytes::new(), request.lease == 0).await {
+    let (entry, joined) = match queue::join(&client, &request.name, request.lease, bytes::Bytes::new()).await {
         Ok(joined) => joined,
         Err(status) => {
             responder.send(Err(status));

@@ -26,11 +26,15 @@ pub(crate) struct Joined {
     pub is_first: bool,
 }
 
-/// Creates the caller's key in the queue if it does not exist. `with_lease` is for [`leave`].
+/// Creates the caller's key in the queue if it does not exist. Grants a lease if `lease` is 0.
+///
+/// Must run to its end even if the client disconnects. The key may have been created and must be
+/// deleted then.
 ///
 /// # Errors
 /// Those of a transaction, such as "permission denied" and "lease not found". Then no key remains.
-pub(crate) async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes, with_lease: bool) -> Result<Joined, Status> {
+pub(crate) async fn join(client: &CallerClient, name: &[u8], lease: i64, value: Bytes) -> Result<(QueueEntry, Joined), Status> {
+    let entry = QueueEntry::new(name, client.lease_or_new(lease).await?);
     // Callers without read permission may not join the queue.
     client.check_read(entry.queue.prefix(), entry.queue.end()).await?;
     let TxnResult { header, succeeded, mut found } = client.txn(entry.join(value)).await?;
@@ -39,9 +43,9 @@ pub(crate) async fn join(client: &CallerClient, entry: &QueueEntry, value: Bytes
     // A local read is sufficient: this member has applied the entry, and so all entries before it.
     let predecessor = RangeRequest { serializable: true, keys_only: true, ..entry.queue.predecessor(revision) };
     match client.first_key(predecessor).await {
-        Ok(predecessor) => Ok(Joined { header, revision, found, is_first: predecessor.kv.is_none() }),
+        Ok(predecessor) => Ok((entry, Joined { header, revision, found, is_first: predecessor.kv.is_none() })),
         Err(status) => {
-            leave(client, entry, revision, with_lease).await;
+            leave(client, &entry, revision, lease == 0).await;
             Err(status)
         }
     }
