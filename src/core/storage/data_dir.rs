@@ -41,7 +41,7 @@ use serde::{Deserialize, Serialize};
 pub use self::moves::needs_new_layout;
 use self::{
     etcd_files::{has_etcd_files, kept_etcd_files},
-    files::{files_with_extension, io_error, make_dir, remove_file, replace_file, sync_dir},
+    files::{files_with_extension, io_error, make_dir, read_file, remove_file, replace_file, sync_dir},
     moves::Mark,
     paths::{
         DIRECTORIES, IDENTITY, LOCK, UNFINISHED, has_old_layout, home, log_dir, log_files, member_dir, state_dir, state_file,
@@ -171,11 +171,7 @@ pub fn check_owner(root: &Path) -> Result<()> {
 
 fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
     let path = home(root).join(IDENTITY);
-    let bytes = match fs::read(&path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(io_error(&path)(error)),
-    };
+    let Some(bytes) = read_file(&path)? else { return Ok(None) };
     parse_identity(&path, &bytes).map(Some)
 }
 

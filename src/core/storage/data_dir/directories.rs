@@ -1,13 +1,13 @@
 //! The file `directories`: a random id for the data directory of each member. The ids reveal a
 //! member that has lost its directory; see `core/peer/directories.rs`.
 
-use std::{collections::BTreeMap, fs, io};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::{
     DataDir, DataDirError,
-    files::{io_error, replace_file},
+    files::{read_file, replace_file},
     paths::{DIRECTORIES, member_dir},
 };
 
@@ -38,11 +38,7 @@ impl DataDir {
     /// written, and [`DataDirError::Identity`] if the file is damaged.
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
         let path = member_dir(&self.root).join(DIRECTORIES);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(io_error(&path)(error)),
-        };
+        let Some(bytes) = read_file(&path)? else { return Ok(None) };
         let damaged = |reason| DataDirError::Identity { path: path.display().to_string(), reason };
         parse(&bytes).map(Some).map_err(damaged)
     }
@@ -67,8 +63,8 @@ mod tests {
         dir.set_directories(&written).unwrap();
         assert_eq!(dir.directories().unwrap(), Some(written));
         let path = member_dir(root.path()).join(DIRECTORIES);
-        let changed = fs::read_to_string(&path).unwrap().replace("77", "78");
-        fs::write(&path, changed).unwrap();
+        let changed = std::fs::read_to_string(&path).unwrap().replace("77", "78");
+        std::fs::write(&path, changed).unwrap();
         assert!(matches!(dir.directories(), Err(DataDirError::Identity { .. })));
     }
 

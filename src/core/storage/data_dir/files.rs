@@ -28,6 +28,14 @@ pub(super) fn files_with_extension(folder: &Path, extensions: &[&str]) -> Result
     Ok(files_in(folder)?.into_iter().filter(is_wanted).collect())
 }
 
+/// Reads a file, if it exists.
+pub(super) fn read_file(path: &Path) -> Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(io_error(path)),
+    }
+}
+
 /// Removes a file, if it exists.
 pub(super) fn remove_file(path: &Path) -> Result<()> {
     match fs::remove_file(path) {

@@ -1,12 +1,12 @@
 //! The files `last-run` and `damaged`, which one run of a member writes for the next one.
 
-use std::{fs, io, path::Path};
+use std::{fs, path::Path};
 
 use serde::{Deserialize, Serialize};
 
 use super::{
     DataDirError,
-    files::{io_error, replace_file},
+    files::{read_file, replace_file},
     moves::remove_files,
     paths::{DAMAGED, LAST_RUN, home},
 };
@@ -32,12 +32,7 @@ impl LastRun {
 
 /// Returns the reason if the directory is marked as damaged.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
-    let path = home(root).join(DAMAGED);
-    match fs::read(&path) {
-        Ok(reason) => Ok(Some(String::from_utf8_lossy(&reason).into_owned())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io_error(&path)(error)),
-    }
+    Ok(read_file(&home(root).join(DAMAGED))?.map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].
