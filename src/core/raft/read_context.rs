@@ -7,11 +7,7 @@ const READ_CONTEXT_BYTES: usize = 24;
 
 /// Returns the context of a request that this member sends.
 pub(super) fn encode(id: u64, start_nonce: u64, request: u64) -> Bytes {
-    let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
-    for part in [id, start_nonce, request] {
-        context.extend(part.to_be_bytes());
-    }
-    context.into()
+    [id, start_nonce, request].map(u64::to_be_bytes).concat().into()
 }
 
 /// Returns the request number if this member sent the request since its last start.

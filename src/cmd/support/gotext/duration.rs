@@ -34,11 +34,7 @@ pub(crate) fn from_nanos(nanos: i64) -> Duration {
 /// Go's text for what is wrong.
 pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
     let invalid = || format!("time: invalid duration {}", quote(text.as_bytes()));
-    let (negative, mut rest) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
+    let (negative, mut rest) = (text.starts_with('-'), text.strip_prefix(['-', '+']).unwrap_or(text));
     if rest == "0" {
         return Ok(0);
     }

@@ -27,11 +27,7 @@ pub(crate) fn flag_int(text: &str) -> Result<i64, NumberError> {
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
 pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
     let fail = |reason| NumberError { function: "ParseInt", input: text.to_owned(), reason };
-    let (negative, digits) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
+    let (negative, digits) = (text.starts_with('-'), text.strip_prefix(['-', '+']).unwrap_or(text));
     let magnitude = magnitude(digits, base).map_err(fail)?;
     let value = i128::from(magnitude) * if negative { -1 } else { 1 };
     i64::try_from(value).map_err(|_| fail(RANGE))

@@ -37,10 +37,7 @@ pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {
 pub(crate) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
     let text = String::from_utf8_lossy(value.as_bytes());
-    match parse_timeout(&text) {
-        Some(timeout) => Ok(Some(timeout)),
-        None => Err(Status::invalid_argument(format!("invalid grpc-timeout: {text}"))),
-    }
+    parse_timeout(&text).map(Some).ok_or_else(|| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))
 }
 
 /// The error for a call that took longer than its limit.

@@ -269,11 +269,8 @@ impl ReaderThread {
         let first = wire::SnapshotChunk { part: Some(Part::Header(header.clone())) };
         chunks.try_send(first).expect("a new channel has room");
         let calling = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, client.snapshot(ReceiverStream::new(body)));
-        let mut answers = match calling.await {
-            Ok(Ok(response)) => response.into_inner(),
-            Ok(Err(status)) => return Err(SendError::from_status(&status)),
-            Err(_) => return Err(SendError::Stalled(SNAPSHOT_STALL_TIMEOUT)),
-        };
+        let response = calling.await.map_err(|_| SendError::Stalled(SNAPSHOT_STALL_TIMEOUT))?;
+        let mut answers = response.map_err(|status| SendError::from_status(&status))?.into_inner();
         let mut chunks = Some(chunks);
         self.shared.is_all_read.store(false, Ordering::Relaxed);
         loop {

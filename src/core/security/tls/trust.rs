@@ -109,10 +109,8 @@ impl Trust {
         let Err(rejection) = self.verify_with_webpki(leaf, intermediates, purpose, now, validity_period, algorithms) else {
             return Ok(());
         };
-        match chain::verify_chain(leaf, intermediates, &self.certificates, purpose, now, validity_period) {
-            Ok(()) => Ok(()),
-            Err(reason) => Err(from_webpki(if is_format_error(&rejection) { reason } else { rejection })),
-        }
+        chain::verify_chain(leaf, intermediates, &self.certificates, purpose, now, validity_period)
+            .map_err(|reason| from_webpki(if is_format_error(&rejection) { reason } else { rejection }))
     }
 
     fn verify_with_webpki(

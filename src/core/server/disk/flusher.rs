@@ -146,9 +146,7 @@ impl FlushSignal {
     pub fn now(&self) {
         // If the queue is full, a flush is already requested. If it is closed, the member is
         // stopping.
-        match self.wake.try_send(Wake::Flush) {
-            Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
-        }
+        self.ask(Wake::Flush);
     }
 
     /// Flushes the entries up to an applied index, and waits until they are on disk.

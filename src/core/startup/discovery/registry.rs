@@ -54,11 +54,7 @@ pub fn token_prefix(token: &str) -> String {
 
 /// Returns the `range_end` for all keys with this ASCII prefix.
 pub fn range_end(prefix: &str) -> Bytes {
-    let mut end = prefix.as_bytes().to_vec();
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    end.into()
+    quorate_state::key_range::prefix_end(prefix.as_bytes()).unwrap_or_default()
 }
 
 /// Parses the cluster size.
