@@ -180,17 +180,9 @@ pub(crate) fn apply_command(place: &DataPaths, facts: &Facts) -> String {
 }
 
 fn apply_words(place: &DataPaths, name: &str, urls: &str) -> String {
-    let to = recovered_place(place);
-    let mut words = vec!["quorate recover apply --from".to_owned(), quoted(&place.data_dir)];
-    if let Some(log) = &place.wal_dir {
-        words.extend(["--from-wal-dir".to_owned(), quoted(log)]);
-    }
-    words.extend(["--data-dir".to_owned(), quoted(&to.data_dir)]);
-    if let Some(log) = &to.wal_dir {
-        words.extend(["--wal-dir".to_owned(), quoted(log)]);
-    }
-    words.extend(["--name".to_owned(), word(name), "--initial-advertise-peer-urls".to_owned(), word(urls)]);
-    words.join(" ")
+    let from = path_flags(place, "--from", "--from-wal-dir");
+    let to = path_flags(&recovered_place(place), "--data-dir", "--wal-dir");
+    format!("quorate recover apply {from} {to} --name {} --initial-advertise-peer-urls {}", word(name), word(urls))
 }
 
 /// The command that starts the new member.
@@ -202,13 +194,15 @@ pub(crate) fn serve_made(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
 
 /// The command that starts a recovered member.
 fn serve_command(place: &DataPaths, name: &str, urls: &str, list: &str, token: &str) -> String {
-    let mut words = vec!["quorate serve --name".to_owned(), word(name), "--data-dir".to_owned(), quoted(&place.data_dir)];
-    if let Some(log) = &place.wal_dir {
-        words.extend(["--wal-dir".to_owned(), quoted(log)]);
-    }
-    words.extend(["--initial-advertise-peer-urls".to_owned(), word(urls), "--initial-cluster".to_owned(), word(list)]);
-    words.extend(["--initial-cluster-token".to_owned(), word(token)]);
-    words.join(" ")
+    let paths = path_flags(place, "--data-dir", "--wal-dir");
+    let cluster = format!("--initial-cluster {} --initial-cluster-token {}", word(list), word(token));
+    format!("quorate serve --name {} {paths} --initial-advertise-peer-urls {} {cluster}", word(name), word(urls))
+}
+
+/// The flags for a data directory, and for its log directory if that is separate.
+fn path_flags(place: &DataPaths, data_flag: &str, wal_flag: &str) -> String {
+    let wal = place.wal_dir.as_ref().map(|log| format!(" {wal_flag} {}", quoted(log))).unwrap_or_default();
+    format!("{data_flag} {}{wal}", quoted(&place.data_dir))
 }
 
 fn word(text: &str) -> String {
