@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 
-/// Size in bytes: member id, start nonce and request number, each a big-endian u64.
-const READ_CONTEXT_BYTES: usize = 24;
-
-/// Returns the context of a request that this member sends.
+/// Returns the context of a request that this member sends: member id, start nonce and request
+/// number, each a big-endian u64.
 pub(super) fn encode(id: u64, start_nonce: u64, request: u64) -> Bytes {
     [id, start_nonce, request].map(u64::to_be_bytes).concat().into()
 }
