@@ -1,5 +1,7 @@
 //! The voters and learners of a cluster, and the log position at which they are in force.
 
+use quorate_proto::peer as wire;
+
 use super::{LogPoint, MembershipChange};
 
 /// The voters and learners of a cluster, as stored with the applied index.
@@ -60,5 +62,19 @@ impl AppliedState {
     /// The position without the configuration.
     pub fn point(&self) -> LogPoint {
         LogPoint { index: self.index, term: self.term }
+    }
+}
+
+impl From<AppliedState> for wire::Snapshot {
+    fn from(state: AppliedState) -> Self {
+        let Configuration { voters, learners, voters_outgoing, learners_next, auto_leave } = state.configuration;
+        Self { index: state.index, term: state.term, voters, learners, voters_outgoing, learners_next, auto_leave }
+    }
+}
+
+impl From<wire::Snapshot> for AppliedState {
+    fn from(snapshot: wire::Snapshot) -> Self {
+        let wire::Snapshot { index, term, voters, learners, voters_outgoing, learners_next, auto_leave } = snapshot;
+        Self { index, term, configuration: Configuration { voters, learners, voters_outgoing, learners_next, auto_leave } }
     }
 }

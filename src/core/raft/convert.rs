@@ -279,15 +279,7 @@ pub(super) fn snapshot(state: &AppliedState) -> Snapshot {
 fn wire_snapshot(snapshot: &Snapshot) -> wire::Snapshot {
     let metadata = snapshot.get_metadata();
     let configuration = configuration(metadata.get_conf_state());
-    wire::Snapshot {
-        index: metadata.index,
-        term: metadata.term,
-        voters: configuration.voters,
-        learners: configuration.learners,
-        voters_outgoing: configuration.voters_outgoing,
-        learners_next: configuration.learners_next,
-        auto_leave: configuration.auto_leave,
-    }
+    AppliedState { index: metadata.index, term: metadata.term, configuration }.into()
 }
 
 fn from_wire_snapshot(taken: &wire::Snapshot, message_term: u64) -> Result<Snapshot, InvalidMessage> {
@@ -299,17 +291,7 @@ fn from_wire_snapshot(taken: &wire::Snapshot, message_term: u64) -> Result<Snaps
     if !fits || !is_simple || taken.index == 0 || taken.term == 0 || taken.term > message_term || taken.voters.is_empty() {
         return Err(InvalidMessage::Snapshot);
     }
-    Ok(snapshot(&AppliedState {
-        index: taken.index,
-        term: taken.term,
-        configuration: Configuration {
-            voters: taken.voters.clone(),
-            learners: taken.learners.clone(),
-            voters_outgoing: taken.voters_outgoing.clone(),
-            learners_next: taken.learners_next.clone(),
-            auto_leave: taken.auto_leave,
-        },
-    }))
+    Ok(snapshot(&AppliedState::from(taken.clone())))
 }
 
 pub(super) fn role(role: StateRole) -> Role {

@@ -26,7 +26,7 @@ use super::{
     shared_state::SharedState,
     tree, txn,
 };
-use quorate_raft::{AppliedState, Committed, Configuration, EntryKind};
+use quorate_raft::{AppliedState, Committed, EntryKind};
 use quorate_storage::backend::{BackendError, Durable, DurableRead, Generation, State, Table, table::meta};
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.
@@ -517,17 +517,7 @@ impl Applied {
 
 /// Encodes the applied state for the disk.
 pub fn encode_applied(applied: &AppliedState) -> Vec<u8> {
-    let configuration = applied.configuration.clone();
-    peer::Snapshot {
-        index: applied.index,
-        term: applied.term,
-        voters: configuration.voters,
-        learners: configuration.learners,
-        voters_outgoing: configuration.voters_outgoing,
-        learners_next: configuration.learners_next,
-        auto_leave: configuration.auto_leave,
-    }
-    .encode_to_vec()
+    peer::Snapshot::from(applied.clone()).encode_to_vec()
 }
 
 /// Reads the applied state from a backend. The index is 0 if the backend is new.
@@ -538,15 +528,5 @@ pub fn read_applied(disk: &dyn DurableRead) -> Result<AppliedState, BackendError
     let Some(bytes) = disk.get(Table::Meta, meta::APPLIED)? else { return Ok(AppliedState::default()) };
     let stored = peer::Snapshot::decode(bytes)
         .map_err(|_| BackendError::Damaged { table: Table::Meta.name(), key: meta::APPLIED.to_vec() })?;
-    Ok(AppliedState {
-        index: stored.index,
-        term: stored.term,
-        configuration: Configuration {
-            voters: stored.voters,
-            learners: stored.learners,
-            voters_outgoing: stored.voters_outgoing,
-            learners_next: stored.learners_next,
-            auto_leave: stored.auto_leave,
-        },
-    })
+    Ok(stored.into())
 }
