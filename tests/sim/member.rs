@@ -441,7 +441,7 @@ impl Process {
     /// # Errors
     /// The fault for which the member stops.
     pub(crate) fn raft(&mut self) -> Result<bool, String> {
-        let turn = self.assembly.raft.turn_now().map_err(|fault| fault.to_string())?;
+        let turn = self.assembly.raft.turn().map_err(|fault| fault.to_string())?;
         planted::acknowledge_early(self.bug, self);
         Ok(turn == Turn::Continue)
     }

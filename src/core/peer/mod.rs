@@ -4,7 +4,7 @@
 //! This folder only carries messages. It does not interpret Raft, store data or serve clients.
 //!
 //! ```text
-//!  raft thread ── Outbox::send ──► queue ──► link ═══ replicate stream ═══► service ──► Inbound
+//!  node loop ──── Outbox::send ──► queue ──► link ═══ replicate stream ═══► service ──► Inbound
 //!                             └──► queue ──► link ═══ control stream ═════► service ──► Inbound
 //!                             └──► snapshot thread ══ snapshot stream ════► receive slot ──► SnapshotSink
 //! ```

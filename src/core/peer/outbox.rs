@@ -1,8 +1,8 @@
 //! Sends messages to other members: sorts them by peer and route, and queues them for the links.
 //!
-//! The raft thread calls [`Outbox::send`] once per iteration. It never waits: each message takes a
-//! short lock, and each stream is woken at most once. All network work runs on a separate runtime,
-//! so that client load does not delay heartbeats.
+//! The node loop calls [`Outbox::send`] in its turns. It never waits: each message takes a short lock,
+//! and each stream is woken at most once. The streams run between the turns, on the same thread. That
+//! thread serves no clients, so their load does not delay heartbeats.
 
 use std::{
     collections::BTreeMap,

@@ -58,7 +58,7 @@ const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Serves the peer protocol on bound listeners until `shutdown` completes.
 ///
-/// Then open calls are ended; this takes at most [`STOP_TIMEOUT`]. Run it on the peer runtime. With
+/// Then open calls are ended; this takes at most [`STOP_TIMEOUT`]. Run it on the raft thread. With
 /// an outbox, this member connects back to each caller without waiting for its retry pause.
 ///
 /// # Errors

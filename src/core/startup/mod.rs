@@ -171,7 +171,7 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, jobs: &Handle) ->
     {
         tracing::error!("the last lines of the audit log are not written");
     }
-    let ended = member.end();
+    let ended = member.end(jobs);
     tracing::info!(took = ?began.elapsed(), "stopped");
     ended
 }

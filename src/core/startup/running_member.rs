@@ -114,7 +114,7 @@ pub(crate) struct RunningMember {
     ids: Ids,
     flush: FlushSignal,
     faults: Faults,
-    raft: JoinHandle<()>,
+    raft: tokio::task::JoinHandle<()>,
     apply: JoinHandle<()>,
     flusher: JoinHandle<()>,
     /// Set when the member stops because it was removed from its cluster.
@@ -199,7 +199,7 @@ impl RunningMember {
 
         let (shared_apply, apply) = SharedApplyLoop::new(apply, faults.reporter());
         raft.try_apply = Box::new(move |entry| shared_apply.try_apply(entry));
-        let raft = raft.spawn(server.node.clone(), faults.reporter()).map_err(ServeError::Runtime)?;
+        let raft = peers.spawn(raft.run(server.node.clone(), faults.reporter()));
         watch_loop.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         hash_jobs.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
         if let Some(interval) = config.hash_check_interval {
@@ -254,10 +254,10 @@ impl RunningMember {
 
     /// Waits for the threads, after [`Self::end_requests`]. The flush thread writes the applied
     /// state to disk. Returns the fault that stopped the member, if there was one.
-    pub(crate) fn end(self) -> Result<(), ServeError> {
+    pub(crate) fn end(self, jobs: &Handle) -> Result<(), ServeError> {
         let Self { flush, faults, raft, apply, flusher, has_left, was_removed, .. } = self;
-        for (name, thread) in [("raft", raft), ("apply", apply)] {
-            if thread.join().is_err() {
+        for (name, has_panicked) in [("raft", jobs.block_on(raft).is_err()), ("apply", apply.join().is_err())] {
+            if has_panicked {
                 faults.report(format!("the thread {name} panicked"));
             }
         }

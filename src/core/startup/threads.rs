@@ -1,4 +1,4 @@
-//! Threads that each run a separate tokio runtime: for clients, for other members, and for periodic jobs.
+//! Threads that each run a separate tokio runtime: for clients, for consensus with other members, and for periodic jobs.
 //!
 //! A connection stays on its thread. So threads share neither a queue of tasks nor timers, and a
 //! request wakes no second thread to look for work.
@@ -39,7 +39,7 @@ impl RuntimeThreads {
     pub(super) fn start_all(&mut self) -> io::Result<Runtimes> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let clients = (0..cores).map(|_| self.start("client", CLIENT_EVENT_INTERVAL)).collect::<io::Result<_>>()?;
-        Ok(Runtimes { clients, peers: self.start("peer", EVENT_INTERVAL)?, jobs: self.start("jobs", EVENT_INTERVAL)? })
+        Ok(Runtimes { clients, peers: self.start("raft", EVENT_INTERVAL)?, jobs: self.start("jobs", EVENT_INTERVAL)? })
     }
 
     fn start(&mut self, name: &str, event_interval: u32) -> io::Result<Handle> {

@@ -1,6 +1,6 @@
 //! Receives a snapshot over a stream and reports progress to the sender, which resumes from there.
 //!
-//! The stream is read on the peer runtime. A low-priority thread checks and stores the chunks. A
+//! The stream is read on the raft thread. A low-priority thread checks and stores the chunks. A
 //! short channel connects the two, so that a slow disk slows down only the sender of the snapshot.
 //!
 //! If the connection breaks, the stored chunks are kept for the next attempt: see [`ReceiveSlot`].

@@ -6,11 +6,11 @@
 
 use std::{
     sync::{Arc, atomic::AtomicBool},
-    time::Instant,
+    task::{Context, Poll, Waker},
 };
 
 use bytes::Bytes;
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use tokio::sync::oneshot;
 
@@ -132,7 +132,7 @@ impl Inbox {
     }
 }
 
-/// Which of the items that seldom need a turn of their own wake the loop.
+/// Which of the items that do not always need a turn wake the loop.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct WakeOn {
     /// Progress of the apply thread.
@@ -143,7 +143,8 @@ pub(crate) struct WakeOn {
 #[derive(Default)]
 struct Shared {
     inbox: Inbox,
-    asleep: bool,
+    /// Present while the loop sleeps.
+    waker: Option<Waker>,
     wake_on: WakeOn,
     closed: bool,
 }
@@ -152,7 +153,6 @@ struct Shared {
 #[derive(Default)]
 pub(crate) struct Mailbox {
     shared: Mutex<Shared>,
-    wake: Condvar,
 }
 
 /// A proposed membership change.
@@ -277,32 +277,24 @@ impl Mailbox {
             return Err(MailboxError::Closed);
         }
         put(&mut shared.inbox)?;
-        let wake = shared.inbox.wants_attention(shared.wake_on) && std::mem::take(&mut shared.asleep);
+        let waker = if shared.inbox.wants_attention(shared.wake_on) { shared.waker.take() } else { None };
         drop(shared);
-        if wake {
-            self.wake.notify_one();
-        }
+        waker.into_iter().for_each(Waker::wake);
         Ok(())
     }
 
-    /// Waits for an item until `deadline` and moves everything into `taken`, which must be empty.
-    pub(crate) fn take(&self, taken: &mut Inbox, deadline: Instant, wake_on: WakeOn) {
+    /// Waits for an item that needs a turn.
+    pub(crate) fn poll_work(&self, cx: &Context<'_>, wake_on: WakeOn) -> Poll<()> {
         let mut shared = self.shared.lock();
-        shared.wake_on = wake_on;
-        if !shared.inbox.wants_attention(wake_on) {
-            shared.asleep = true;
-            while shared.asleep {
-                if self.wake.wait_until(&mut shared, deadline).timed_out() {
-                    break;
-                }
-            }
-            shared.asleep = false;
+        if shared.inbox.wants_attention(wake_on) {
+            return Poll::Ready(());
         }
-        std::mem::swap(&mut shared.inbox, taken);
+        (shared.wake_on, shared.waker) = (wake_on, Some(cx.waker().clone()));
+        Poll::Pending
     }
 
-    /// Moves everything into `taken`, which must be empty, without waiting.
-    pub(crate) fn take_now(&self, taken: &mut Inbox) {
+    /// Moves everything into `taken`, which must be empty.
+    pub(crate) fn take(&self, taken: &mut Inbox) {
         std::mem::swap(&mut self.shared.lock().inbox, taken);
     }
 
@@ -321,13 +313,7 @@ impl Mailbox {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-
-    fn soon() -> Instant {
-        Instant::now() + Duration::from_millis(20)
-    }
 
     #[test]
     fn items_are_taken_by_kind_and_in_order() {
@@ -340,7 +326,7 @@ mod tests {
         mailbox.control(Control::Unreachable(2));
         mailbox.control(Control::Unreachable(2));
         let mut inbox = Inbox::default();
-        mailbox.take(&mut inbox, soon(), WakeOn { applied: false, reads: true });
+        mailbox.take(&mut inbox);
         assert_eq!(inbox.proposal_ids, [0, 1, 2]);
         assert_eq!((inbox.proposals.len(), inbox.applied, inbox.controls.len()), (3, 7, 1));
     }
@@ -348,16 +334,12 @@ mod tests {
     #[test]
     fn applied_progress_wakes_only_when_requested() {
         let mailbox = Mailbox::default();
-        let mut inbox = Inbox::default();
-        let begun = Instant::now();
-        mailbox.applied(1);
-        mailbox.take(&mut inbox, begun + Duration::from_secs(60), WakeOn { applied: true, reads: true });
-        assert_eq!(inbox.applied, 1);
-        inbox.clear();
-        mailbox.applied(2);
-        let deadline = soon();
-        mailbox.take(&mut inbox, deadline, WakeOn { applied: false, reads: true });
-        assert!(Instant::now() >= deadline);
+        for applied in [false, true] {
+            assert!(mailbox.poll_work(&Context::from_waker(Waker::noop()), WakeOn { applied, ..WakeOn::default() }).is_pending());
+            mailbox.applied(1);
+            assert_eq!(mailbox.shared.lock().waker.is_none(), applied);
+            mailbox.take(&mut Inbox::default());
+        }
     }
 
     #[test]
@@ -376,7 +358,7 @@ mod tests {
         let passed_on = with_entry(message_type::PROPOSE, vec![0; FORWARDED_BYTES_MAX].into());
         mailbox.deliver(vec![passed_on; FOLLOWERS_MAX]);
         let mut inbox = Inbox::default();
-        mailbox.take(&mut inbox, soon(), WakeOn { applied: false, reads: true });
+        mailbox.take(&mut inbox);
         let kinds: Vec<_> = inbox.messages.iter().map(|message| message.r#type).collect();
         assert_eq!(kinds[..3], [message_type::APPEND, message_type::APPEND, 0]);
         assert_eq!(kinds[3..], [message_type::PROPOSE; FOLLOWERS_MAX], "what followers pass on is not dropped for appends");

@@ -1,4 +1,5 @@
-//! The node loop: runs consensus on the thread "raft".
+//! The node loop: runs consensus as a task of the thread "raft". That thread also has the connections to
+//! the other members, so a message passes between the loop and its socket without waking a thread.
 //!
 //! One turn ([`NodeLoop::turn`]):
 //! 1. Take everything from the mailbox.
@@ -6,7 +7,7 @@
 //! 3. Carry out the node's effects until there are none. Messages to other members and committed
 //!    entries are sent before the log is written.
 //!
-//! With other voters, the thread "wal" writes the log while the loop continues. A sole voter writes
+//! With other members, the thread "wal" writes the log while the loop continues. The only member writes
 //! the log in the turn itself. Requests that arrive during the sync form the next batch.
 
 mod changes;
@@ -18,13 +19,14 @@ mod stalled_disk;
 
 use std::{
     collections::VecDeque,
-    panic::{AssertUnwindSafe, catch_unwind},
+    future::poll_fn,
+    panic::AssertUnwindSafe,
     sync::Arc,
-    thread::JoinHandle,
     time::{Duration, Instant},
 };
 
-use tokio::sync::watch;
+use futures_util::FutureExt;
+use tokio::{sync::watch, task::yield_now, time::timeout_at};
 
 use self::{
     changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals, queued_proposals::QueuedProposals,
@@ -36,7 +38,6 @@ use super::{
     tasks::ApplyTask,
 };
 use crate::{
-    background::return_free_memory,
     clock::Clock,
     peer::{SharedTransport, message_type},
     server::{metrics::Metrics, unavailable::Unavailable},
@@ -106,7 +107,7 @@ pub struct Wiring {
     /// Called when the received snapshot with this index will not be installed, because this member
     /// no longer needs it.
     pub snapshot_refused: Box<dyn FnMut(u64) + Send>,
-    /// Called once, when there is another voter for the first time.
+    /// Called once, when there is another member for the first time.
     pub start_writer: StartWriter,
     pub clock: Clock,
     pub metrics: Arc<Metrics>,
@@ -205,39 +206,29 @@ impl NodeLoop {
         self.node.set_removed();
     }
 
-    /// Runs turns on a new thread until [`NodeHandle::stop`] or a fault. `fault` receives the text
-    /// for the operator.
-    ///
-    /// # Errors
-    /// The system's error if it cannot start a thread.
-    pub fn spawn(mut self, handle: NodeHandle, fault: impl FnOnce(String) + Send + 'static) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("raft".into()).spawn(move || {
-            let mailbox = Arc::clone(&self.mailbox);
-            let ended = catch_unwind(AssertUnwindSafe(|| {
-                let ended = self.run();
-                self.end();
-                ended
-            }));
-            mailbox.close();
-            match ended {
-                Ok(Ok(())) => {}
-                Ok(Err(log_fault)) => fault(log_fault.to_string()),
-                Err(panic) => fault(format!("consensus broke an invariant: {}; {:?}", panic_text(&*panic), handle.status())),
-            }
-        })
+    /// Runs turns until [`NodeHandle::stop`] or a fault. `fault` receives the text for the operator.
+    pub async fn run(mut self, handle: NodeHandle, fault: impl FnOnce(String)) {
+        let ended = AssertUnwindSafe(self.run_turns()).catch_unwind().await;
+        self.end();
+        match ended {
+            Ok(Ok(())) => {}
+            Ok(Err(log_fault)) => fault(log_fault.to_string()),
+            Err(panic) => fault(format!("consensus broke an invariant: {}; {:?}", panic_text(&*panic), handle.status())),
+        }
     }
 
-    fn run(&mut self) -> Result<(), LogFault> {
+    async fn run_turns(&mut self) -> Result<(), LogFault> {
         self.begin()?;
-        loop {
-            return_free_memory();
-            let wake_on = self.wakes_on();
-            let until = if self.node.has_more_to_send() { self.wiring.clock.now() } else { self.next_turn() };
-            self.mailbox.take(&mut self.inbox, until, wake_on);
-            if self.turn()? == Turn::Stopped {
-                return Ok(());
+        while self.turn()? == Turn::Continue {
+            if self.has_work() {
+                yield_now().await;
+            } else {
+                let (mailbox, wake_on) = (&self.mailbox, self.wakes_on());
+                // After a timeout, a turn is due as well.
+                let _ = timeout_at(self.next_turn().into(), poll_fn(|cx| mailbox.poll_work(cx, wake_on))).await;
             }
         }
+        Ok(())
     }
 
     /// Prepares the first turn.
@@ -259,21 +250,17 @@ impl NodeLoop {
         self.commit_notices.due().map_or(self.next_tick, |due| due.min(self.next_tick))
     }
 
-    /// Takes everything from the mailbox and does one turn, without waiting.
-    ///
-    /// # Errors
-    /// A fault of the log.
-    pub fn turn_now(&mut self) -> Result<Turn, LogFault> {
-        self.mailbox.take_now(&mut self.inbox);
-        self.turn()
-    }
-
     fn wakes_on(&self) -> WakeOn {
         let must_elect = self.is_sole_voter && self.node.status().role != Role::Leader;
         WakeOn { applied: must_elect || self.backlog.is_full(), reads: !self.reads.has_round() }
     }
 
-    fn turn(&mut self) -> Result<Turn, LogFault> {
+    /// Takes everything from the mailbox and does one turn, without waiting.
+    ///
+    /// # Errors
+    /// A fault of the log.
+    pub fn turn(&mut self) -> Result<Turn, LogFault> {
+        self.mailbox.take(&mut self.inbox);
         let now = self.wiring.clock.now();
         let mut inbox = std::mem::take(&mut self.inbox);
         let notices = self.commit_notices.release(&inbox.messages, now);
@@ -534,7 +521,7 @@ impl NodeLoop {
 
     fn write(&mut self, write: LogWrite) -> Result<(), LogFault> {
         let number = write.number;
-        if self.is_sole_voter && self.writing == 0 {
+        if self.is_alone && self.writing == 0 {
             self.log.write(std::slice::from_ref(&write))?;
             self.node.persisted(number);
             return Ok(());

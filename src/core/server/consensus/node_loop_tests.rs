@@ -109,7 +109,8 @@ fn member_with(options: LoopOptions, voters: &[u64], log: Arc<dyn LogStore>, tra
     };
 
     let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
-    let raft = raft.spawn(handle.clone(), move |text| faults_in.send(text).unwrap()).unwrap();
+    let raft = raft.run(handle.clone(), move |text| faults_in.send(text).unwrap());
+    let raft = std::thread::spawn(|| tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(raft));
     let applied = Arc::new(Applied::default());
     let consumer = std::thread::spawn({
         let (handle, applied) = (handle.clone(), Arc::clone(&applied));
@@ -514,7 +515,7 @@ impl Stepped {
 
     fn settle(&mut self) {
         for _ in 0..10 {
-            self.raft.turn_now().unwrap();
+            self.raft.turn().unwrap();
         }
         self.tasks.try_iter().for_each(drop);
     }

@@ -128,7 +128,7 @@ mod tests {
             simulated.set(start + minute * MINUTE, 0);
             run();
             let mut inbox = Inbox::default();
-            server.node.mailbox.take_now(&mut inbox);
+            server.node.mailbox.take(&mut inbox);
             for data in inbox.proposals {
                 let Proposal { id, command: Command::Compact(request), .. } = Proposal::decode(data).unwrap() else {
                     panic!("it only compacts");

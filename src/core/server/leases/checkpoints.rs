@@ -90,7 +90,7 @@ mod tests {
         server.leases.applied(1, &[], Clock::System.now());
         assert!(write_checkpoints(&server).now_or_never().is_none(), "the leader waits for its proposal");
         let mut inbox = Inbox::default();
-        server.node.mailbox.take_now(&mut inbox);
+        server.node.mailbox.take(&mut inbox);
         assert_eq!(inbox.proposals.len(), 1);
         let Command::LeaseCheckpoint(written) = Proposal::decode(inbox.proposals.remove(0)).unwrap().command else {
             panic!("not a checkpoint")

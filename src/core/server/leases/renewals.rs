@@ -122,7 +122,7 @@ mod tests {
     /// Answers the waiting read with an index.
     fn answer_read(server: &ServerHandle) {
         let mut inbox = Inbox::default();
-        server.node.mailbox.take_now(&mut inbox);
+        server.node.mailbox.take(&mut inbox);
         assert_eq!(inbox.reads.len(), 1, "one round at a time is asked for");
         inbox.reads.remove(0).reply.send(Ok(0)).expect("the call waits");
     }
@@ -170,7 +170,7 @@ mod tests {
         answer_read(&server);
         assert!(renewal.as_mut().now_or_never().is_none(), "the response waits for the proposal");
         let mut inbox = Inbox::default();
-        server.node.mailbox.take_now(&mut inbox);
+        server.node.mailbox.take(&mut inbox);
         let proposed: Vec<_> = inbox.proposals.into_iter().map(|data| Proposal::decode(data).unwrap().command).collect();
         let checkpoints = vec![LeaseCheckpoint { id: 7, remaining_ttl: 0 }];
         assert_eq!(proposed, [Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })]);

@@ -6,17 +6,20 @@ use crate::peer::LinkEvent;
 impl Metrics {
     /// Counts an event on the link from this member, `own`, to `peer`.
     pub fn link_event(&self, own: u64, peer: u64, event: LinkEvent) {
-        let peer = format!("{peer:x}");
-        let label = &[peer.as_str()];
+        let label = || format!("{peer:x}");
+        let add_bytes = |is_sent: bool, bytes: usize| {
+            let find = || if is_sent { &self.peer_sent_bytes } else { &self.peer_received_bytes }.with_label_values(&[&label()]);
+            self.request_series.peer_bytes.update((is_sent, peer), find, |counter| counter.inc_by(bytes as u64));
+        };
         match event {
-            LinkEvent::Sent { bytes } => self.peer_sent_bytes.with_label_values(label).inc_by(bytes as u64),
-            LinkEvent::Received { bytes } => self.peer_received_bytes.with_label_values(label).inc_by(bytes as u64),
-            LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(label).inc(),
-            LinkEvent::ReceiveFailed => self.peer_received_failures.with_label_values(label).inc(),
-            LinkEvent::Disconnected => self.disconnected_peers.with_label_values(&[&format!("{own:x}"), &peer]).inc(),
+            LinkEvent::Sent { bytes } => add_bytes(true, bytes),
+            LinkEvent::Received { bytes } => add_bytes(false, bytes),
+            LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(&[&label()]).inc(),
+            LinkEvent::ReceiveFailed => self.peer_received_failures.with_label_values(&[&label()]).inc(),
+            LinkEvent::Disconnected => self.disconnected_peers.with_label_values(&[&format!("{own:x}"), &label()]).inc(),
             LinkEvent::RoundTrip { last, smoothed } => {
-                self.single_round_trip.with_label_values(label).observe(last.as_secs_f64());
-                self.peer_round_trip.with_label_values(label).observe(smoothed.as_secs_f64());
+                self.single_round_trip.with_label_values(&[&label()]).observe(last.as_secs_f64());
+                self.peer_round_trip.with_label_values(&[&label()]).observe(smoothed.as_secs_f64());
             }
         }
     }

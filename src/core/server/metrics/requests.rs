@@ -182,11 +182,13 @@ pub(super) struct RequestSeries {
     durations: KnownSeries<(bool, Option<&'static str>), Histogram>,
     applies: KnownSeries<(bool, &'static str), Histogram>,
     clients: KnownSeries<(bool, usize, Option<u8>), IntCounter>,
+    /// By whether the bytes were sent, and by the other member.
+    pub peer_bytes: KnownSeries<(bool, u64), IntCounter>,
 }
 
 /// The first 32 series of a metric that were used, by a key that stands for their labels. A lookup
 /// by labels would hash them and take a lock that all threads share.
-struct KnownSeries<K, M>([OnceLock<(K, M)>; 32]);
+pub(super) struct KnownSeries<K, M>([OnceLock<(K, M)>; 32]);
 
 impl<K, M> Default for KnownSeries<K, M> {
     fn default() -> Self {
@@ -196,7 +198,7 @@ impl<K, M> Default for KnownSeries<K, M> {
 
 impl<K: Copy + PartialEq, M> KnownSeries<K, M> {
     /// Passes the series of `key` to `update`. `find` looks it up by its labels if it is not known.
-    fn update(&self, key: K, find: impl Fn() -> M, update: impl FnOnce(&M)) {
+    pub(super) fn update(&self, key: K, find: impl Fn() -> M, update: impl FnOnce(&M)) {
         match self.0.iter().map(|slot| slot.get_or_init(|| (key, find()))).find(|(known, _)| *known == key) {
             Some((_, series)) => update(series),
             None => update(&find()),

@@ -10,7 +10,8 @@ use quorate_proto::peer::Message;
 
 use crate::peer::message_type::{APPEND, PROPOSE, READ_INDEX};
 
-/// A notice waits at most this long, and only if an append followed the last one as quickly.
+/// A notice waits this long, and only if an append followed the last one as quickly. The timer counts whole
+/// milliseconds, so it may take up to 2 ms longer.
 const DELAY: Duration = Duration::from_millis(1);
 /// No notice waits for this time after one has waited in vain, or after a request of a follower's client.
 const PAUSE: Duration = Duration::from_millis(10);
