@@ -22,8 +22,10 @@ type Slot = OnceLock<(u64, Option<SplitNode>)>;
 /// The pairs of a node, as a sequence of short nodes.
 pub(super) struct SplitNode {
     pub bytes: Vec<u8>,
-    /// Where each short node begins, except for the first.
-    pub starts: Vec<u16>,
+    /// What all keys begin with.
+    pub prefix: Vec<u8>,
+    /// For each short node but the first: the four bytes of its first key after the prefix, and where it begins.
+    pub starts: Vec<(u32, u16)>,
 }
 
 impl NodeCache {

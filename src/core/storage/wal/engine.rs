@@ -38,6 +38,8 @@ use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, 
 const REGION: u64 = 1;
 const HARD_STATE_KEY: &[u8] = b"hard_state";
 const START_KEY: &[u8] = b"start";
+/// The buffer of a larger write is freed.
+const KEPT_BUFFER_BYTES_MAX: usize = 512 * 1024;
 
 /// Limits for the size of the log's files.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +69,8 @@ pub struct EngineLog {
     directory: PathBuf,
     engine: Arc<SharedEngine>,
     state: Mutex<LogState>,
+    /// The empty batch of the last write, for its buffer.
+    batch: Mutex<LogBatch>,
     purge: Option<(SyncSender<()>, JoinHandle<()>)>,
     /// Whether the log was opened with [`Self::open_read_only`].
     read_only: bool,
@@ -191,7 +195,7 @@ impl EngineLog {
             .spawn(move || purge(&purging, &woken))
             .map_err(|error| io(&error))?;
         let (directory, state) = (directory.to_owned(), Mutex::new(LogState::default()));
-        let log = Self { directory, engine, state, purge: Some((wake, purge)), read_only };
+        let log = Self { directory, engine, state, batch: Mutex::default(), purge: Some((wake, purge)), read_only };
         let state = log.read_state()?;
         *log.state.lock() = state;
         Ok(log)
@@ -315,13 +319,14 @@ impl LogStore for EngineLog {
             return Err(LogFault::Failed { place: self.place(), detail: "no further writes are accepted".into() });
         }
         let mut state = *self.state.lock();
-        let mut batch = LogBatch::with_capacity(4);
+        let mut batch = self.batch.lock();
         for write in writes {
             Self::fill(&mut batch, &mut state, write).map_err(|error| self.fail(self.io(error.to_string())))?;
         }
         let written = catch_unwind(AssertUnwindSafe(|| self.engine.engine.write(&mut batch, true)));
         match written {
-            Ok(Ok(_)) => {}
+            Ok(Ok(..=KEPT_BUFFER_BYTES_MAX)) => {}
+            Ok(Ok(_)) => *batch = LogBatch::default(),
             Ok(Err(error)) => return Err(self.fail(self.io(error.to_string()))),
             Err(panic) => return Err(self.fail(self.io(panic_text(&*panic)))),
         }

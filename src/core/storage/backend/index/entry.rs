@@ -22,7 +22,7 @@ const IS_FIRST: u8 = 32;
 /// Bytes of the revision at the end of a history key.
 pub(super) const REVISION_BYTES: usize = 8 + 4;
 /// Bytes of a history key after the escaped key: the terminator and the revision.
-const HISTORY_SUFFIX_BYTES: usize = 2 + REVISION_BYTES;
+pub(super) const HISTORY_SUFFIX_BYTES: usize = 2 + REVISION_BYTES;
 
 /// One of the two trees of the index. Its number is the id of its root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,14 +177,13 @@ impl Summary {
         Self { entries: 0, key_bytes: 0, value_bytes: 0, slashes: 0, oldest: i64::MAX, newest: 0, settled: 0, until: i64::MAX };
 
     /// Returns the summary of one version of `key`.
-    #[expect(clippy::naive_bytecount, reason = "most keys are short")]
     pub fn of(key: &[u8], entry: &Entry) -> Self {
         let main = entry.revision.main;
         Self {
             entries: 1,
             key_bytes: key.len() as u64,
             value_bytes: entry.version.value_bytes.into(),
-            slashes: key.iter().filter(|byte| **byte == b'/').count() as u64,
+            slashes: count(key, b'/'),
             oldest: entry.created().unwrap_or(main),
             newest: entry.until.filter(|_| !entry.version.tombstone).unwrap_or(main),
             settled: entry.created().map_or(0, |created| entry.until.unwrap_or(created)),
@@ -243,14 +242,31 @@ impl Summary {
     }
 }
 
+/// Returns how often a byte occurs in a key.
+pub(super) fn count(key: &[u8], byte: u8) -> u64 {
+    memchr::memchr_iter(byte, key).count() as u64
+}
+
 /// Returns the key of a version in [`Tree::History`].
 ///
 /// The bytewise order of these keys is by key, then from newest to oldest. For that, each zero byte
 /// becomes `00 ff`, and `00 01` ends the key. The revision follows, big-endian and inverted.
 pub(super) fn history_key(key: &[u8], revision: Revision) -> Vec<u8> {
-    let mut out = escape(key);
+    let mut out = Vec::with_capacity(2 * key.len() + HISTORY_SUFFIX_BYTES);
+    write_history_key(key, revision, &mut out);
+    out
+}
+
+/// Replaces `out` by the [`history_key`].
+pub(super) fn write_history_key(key: &[u8], revision: Revision, out: &mut Vec<u8>) {
+    out.clear();
+    if key.contains(&0) {
+        key.iter().for_each(|&byte| if byte == 0 { out.extend([0, 0xff]) } else { out.push(byte) });
+    } else {
+        out.extend_from_slice(key);
+    }
     out.extend_from_slice(&[0, 1]);
-    with_revision(out, revision)
+    *out = with_revision(std::mem::take(out), revision);
 }
 
 /// Completes a history key.
@@ -262,13 +278,8 @@ pub(super) fn with_revision(mut key: Vec<u8>, revision: Revision) -> Vec<u8> {
 
 /// Returns the start of a history key. It sorts before those of `key` and after those of smaller keys.
 pub(super) fn escape(key: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(2 * key.len() + HISTORY_SUFFIX_BYTES);
-    for part in key.split_inclusive(|byte| *byte == 0) {
-        out.extend_from_slice(part);
-        if part.last() == Some(&0) {
-            out.push(0xff);
-        }
-    }
+    let mut out = history_key(key, Revision::default());
+    out.truncate(out.len() - HISTORY_SUFFIX_BYTES);
     out
 }
 

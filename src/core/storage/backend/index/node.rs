@@ -16,7 +16,7 @@ use bytes::Buf;
 
 use super::{
     super::{BackendError, Result, Table, node_cache::SplitNode},
-    entry::{Entry, REVISION_BYTES, Summary, Tree, unescape},
+    entry::{Entry, HISTORY_SUFFIX_BYTES, REVISION_BYTES, Summary, Tree, count},
 };
 use crate::revision::Revision;
 
@@ -30,6 +30,9 @@ const PART_BYTES: usize = 128;
 
 /// A new value for a key, or `None` to remove it.
 pub(super) type Change<'a> = (&'a [u8], Option<&'a [u8]>);
+
+/// A pair as it is stored: the number of shared bytes, the suffix, and the value.
+type Pair<'a> = (usize, &'a [u8], &'a [u8]);
 
 /// The first row. The table is either empty, or has this row and both roots.
 #[derive(Clone, Copy)]
@@ -115,51 +118,26 @@ impl<'a> Reader<'a> {
     }
 
     /// Moves to the first pair at or after `key`. The position must be [before](Self::is_before) it.
-    ///
-    /// It does not assemble the keys in between. A key that shares more bytes with its predecessor
-    /// than that shares with `key` is also less than `key`. One that shares fewer is greater.
     pub(super) fn seek(&mut self, key: &[u8]) -> Option<Passed<'a>> {
-        let (start, mut rest) = (self.rest, self.rest);
-        let (mut matched, mut last) = (common_prefix(&self.key, key), self.value.take()?);
-        let mut left = rest.len();
-        loop {
-            // Most pairs are passed in this loop, which needs a third of the instructions.
-            while let [shared, suffix, value, ref tail @ ..] = *rest
-                && (shared | suffix | value) < 0x80
-                && usize::from(shared) > matched
-            {
-                let (pair, after) = tail.split_at_checked(usize::from(suffix) + usize::from(value))?;
-                (last, rest, left) = (&pair[suffix.into()..], after, after.len());
-            }
-            if rest.is_empty() {
-                break;
-            }
-            let (shared, suffix, value) = take_pair(&mut rest)?;
-            if shared <= matched {
-                let more = if shared == matched { common_prefix(suffix, &key[matched..]) } else { 0 };
-                if shared < matched || suffix.get(more) >= key.get(matched + more) {
-                    self.key.clear();
-                    self.key.extend_from_slice(&key[..shared]);
-                    self.key.extend_from_slice(suffix);
-                    self.value = Some(value);
-                    break;
-                }
-                matched += more;
-            }
-            (last, left) = (value, rest.len());
+        let (passed, next) = pass(&mut self.rest, key, common_prefix(&self.key, key), self.value.take()?)?;
+        if let Some((shared, suffix, value)) = next {
+            self.key.clear();
+            self.key.extend_from_slice(&key[..shared]);
+            self.key.extend_from_slice(suffix);
+            self.value = Some(value);
         }
-        (self.rest, self.repeats_key) = (rest, false);
-        Some(Passed { bytes: &start[..start.len() - left], shared: matched, value: last })
+        self.repeats_key = false;
+        Some(passed)
     }
 
     /// Returns the summary of the pairs from here on.
     pub(super) fn summarize(mut self) -> Option<Summary> {
-        let (mut sum, mut last, mut buffer) = (Summary::EMPTY, Summary::EMPTY, Vec::new());
+        let (mut sum, mut last) = (Summary::EMPTY, Summary::EMPTY);
         while let Some(value) = self.value {
             last = match self.level {
                 // A long key is examined only once, however many versions it has.
                 0 if self.repeats_key => Summary { key_bytes: last.key_bytes, ..Summary::of(&[], &Entry::decode(value)?) },
-                0 => summarize_entry(self.tree, &self.key, value, &mut buffer)?,
+                0 => summarize_entry(self.tree, &self.key, value)?,
                 _ => Summary::decode_child(value)?.1,
             };
             sum.add(&last);
@@ -198,6 +176,45 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Returns the value of the last pair at or before `key`, and whether it is that of `key`. The value is
+/// empty if there is no such pair.
+pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<(&'a [u8], bool)> {
+    let (passed, next) = pass(&mut node.get(HEAD_BYTES..)?, key, 0, &[])?;
+    Some(next.filter(|(shared, suffix, _)| key[*shared..] == **suffix).map_or((passed.value, false), |(.., value)| (value, true)))
+}
+
+/// Takes the pairs before `key` from `pairs`, and the pair after those. The pair before `pairs` has
+/// the value `last`, and its key shares `matched` bytes with `key`.
+///
+/// It does not assemble the keys. A key that shares more bytes with its predecessor than that shares
+/// with `key` is also less than `key`. One that shares fewer is greater.
+#[inline]
+fn pass<'a>(pairs: &mut &'a [u8], key: &[u8], mut matched: usize, mut last: &'a [u8]) -> Option<(Passed<'a>, Option<Pair<'a>>)> {
+    let (start, mut rest) = (*pairs, *pairs);
+    loop {
+        // Most pairs are passed in this loop, which needs a third of the instructions.
+        while let [shared, suffix, value, ref tail @ ..] = *rest
+            && (shared | suffix | value) < 0x80
+            && usize::from(shared) > matched
+        {
+            let (pair, after) = tail.split_at_checked(usize::from(suffix) + usize::from(value))?;
+            (last, rest) = (&pair[suffix.into()..], after);
+        }
+        let passed = Passed { bytes: &start[..start.len() - rest.len()], shared: matched, value: last };
+        if rest.is_empty() {
+            *pairs = rest;
+            return Some((passed, None));
+        }
+        let (shared, suffix, value) = take_pair(&mut rest)?;
+        let more = if shared == matched { common_prefix(suffix, &key[matched..]) } else { 0 };
+        if shared < matched || shared == matched && suffix.get(more) >= key.get(matched + more) {
+            *pairs = rest;
+            return Some((passed, Some((shared, suffix, value))));
+        }
+        (matched, last) = (matched + more, value);
+    }
+}
+
 impl SplitNode {
     /// Cuts a node into parts. Returns `None` if it is larger than a page, or invalid.
     pub(super) fn new(node: &[u8]) -> Option<Self> {
@@ -210,7 +227,7 @@ impl SplitNode {
             // The first key of a part is stored in full, so long keys need longer parts.
             if passed.len() >= PART_BYTES.max(4 * reader.key.len()) {
                 new.bytes.extend_from_slice(passed);
-                starts.push(new.bytes.len().try_into().ok()?);
+                starts.push(u16::try_from(new.bytes.len()).ok()?);
                 new.bytes.extend_from_slice(&node[..HEAD_BYTES]);
                 new.last_key.clear();
                 new.push(&reader.key, reader.value?);
@@ -218,23 +235,31 @@ impl SplitNode {
             }
         }
         new.bytes.extend_from_slice(uncopied);
-        Some(Self { bytes: new.bytes, starts })
+        let prefix = reader.key[..common_prefix(first_key(node), &reader.key)].to_vec();
+        let with_head = |start: u16| Some((head(first_key(&new.bytes[start.into()..]).get(prefix.len()..)?), start));
+        Some(Self { starts: starts.into_iter().map(with_head).collect::<Option<_>>()?, prefix, bytes: new.bytes })
     }
 
     /// Returns the part with the last pair at or before `key`, or else the first part.
     pub(super) fn part_for(&self, key: &[u8]) -> &[u8] {
-        let (before, after) =
-            self.starts.split_at(self.starts.partition_point(|start| first_key(&self.bytes[(*start).into()..]) <= key));
-        &self.bytes[before.last().map_or(0, |start| (*start).into())..after.first().map_or(self.bytes.len(), |end| (*end).into())]
+        let wanted = key.strip_prefix(&*self.prefix).map_or_else(|| if *key < *self.prefix { 0 } else { u32::MAX }, head);
+        let (before, after) = self.starts.split_at(self.starts.partition_point(|&(head, start)| {
+            if head == wanted { first_key(&self.bytes[start.into()..]) <= key } else { head < wanted }
+        }));
+        &self.bytes[before.last().map_or(0, |start| start.1.into())..after.first().map_or(self.bytes.len(), |end| end.1.into())]
     }
 }
 
+/// Returns the first four bytes as a number. Where these differ, they have the order of the whole.
+fn head(bytes: &[u8]) -> u32 {
+    u32::from_be_bytes(std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)))
+}
+
 /// Returns the summary of one pair of a leaf.
-pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8], buffer: &mut Vec<u8>) -> Option<Summary> {
-    if tree == Tree::History {
-        unescape(key, buffer);
-    }
-    Some(Summary::of(if tree == Tree::History { buffer } else { key }, &Entry::decode(value)?))
+pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8]) -> Option<Summary> {
+    let key = if tree == Tree::History { key.get(..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?)? } else { key };
+    let escapes = if tree == Tree::History { count(key, 0) } else { 0 };
+    Some(Summary { key_bytes: key.len() as u64 - escapes, ..Summary::of(key, &Entry::decode(value)?) })
 }
 
 /// Writes a node.
@@ -281,7 +306,7 @@ pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
 }
 
 #[inline]
-fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<(usize, &'a [u8], &'a [u8])> {
+fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<Pair<'a>> {
     let (shared, suffix, value) = match **bytes {
         [shared, suffix, value, ref rest @ ..] if (shared | suffix | value) < 0x80 => {
             *bytes = rest;

@@ -3,7 +3,7 @@
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
     entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
-    node::{HEADER_ID, Header, Reader, common_prefix, damaged, take_varint},
+    node::{HEADER_ID, Header, Reader, common_prefix, damaged, find, take_varint},
 };
 use crate::revision::Revision;
 
@@ -21,15 +21,12 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
         let Some(node) = cached.map_or_else(|| required_row(disk, id), |node| Ok(Some(node.part_for(key))))? else {
             return Ok(None);
         };
-        let is_expected = |node: &Reader<'_>| node.tree == Tree::Current && level.is_none_or(|level| node.level == level);
-        let mut node = Reader::new(node).filter(is_expected).ok_or_else(|| damaged(id))?;
-        let before = if node.is_before(key) { Some(node.seek(key).ok_or_else(|| damaged(id))?.value) } else { None };
-        let value = node.value_of(key);
-        if node.level == 0 {
-            return value.map(|value| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
+        let is_expected = |_: &_| node[0] == Tree::Current as u8 && level.is_none_or(|level| node[1] == level);
+        let (mut value, is_of_key) = find(node, key).filter(is_expected).ok_or_else(|| damaged(id))?;
+        if node[1] == 0 || value.is_empty() {
+            return is_of_key.then(|| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
         }
-        let Some(mut child) = value.or(before) else { return Ok(None) };
-        (id, level) = (take_varint(&mut child).ok_or_else(|| damaged(id))?, Some(node.level - 1));
+        (id, level) = (take_varint(&mut value).ok_or_else(|| damaged(id))?, Some(node[1] - 1));
     }
 }
 

@@ -82,6 +82,29 @@ fn lookups_agree_with_a_scan_in_more_nodes_than_the_cache_holds() {
 }
 
 #[test]
+fn lookups_and_sizes_are_right_for_keys_that_begin_with_each_other() {
+    let mut keys = vec![b"/a/".to_vec()];
+    for at in 0..3000 {
+        keys.extend([0, b'/', 0xff].map(|byte| [&keys[at][..], &[byte]].concat()));
+    }
+    keys.extend([&b""[..], b"/", b"/b", &[0xff; 9]].map(<[u8]>::to_vec));
+    keys.sort();
+    let (store, stored) = (MemoryStore::default(), || keys.iter().zip(0..).skip(2).step_by(3));
+    for main in [1, 2] {
+        let versions: Vec<_> = stored().map(|(key, sub)| (key, Revision::new(main, sub), put(main))).collect();
+        store.commit(&mut |batch| add_versions(batch, &versions)).unwrap();
+    }
+    let disk = store.read().unwrap();
+    assert!(disk.node_cache().is_some());
+    for (key, sub) in keys.iter().zip(0..) {
+        assert_eq!(current_entry(&*disk, key).unwrap().map(|entry| entry.revision.sub), (sub % 3 == 2).then_some(sub), "{key:?}");
+    }
+    let history = Summary::of_tree(&*disk, Tree::History).unwrap();
+    assert_eq!(history.key_bytes, stored().map(|(key, _)| key.len() as u64).sum::<u64>());
+    check(&*disk).unwrap();
+}
+
+#[test]
 fn trees_shrink_when_keys_are_deleted_and_swept() {
     let (store, all) = (MemoryStore::default(), (0..12_000).collect::<Vec<u32>>());
     write(&store, &all, 5000, false);

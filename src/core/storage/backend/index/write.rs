@@ -6,7 +6,7 @@
 
 use super::{
     super::{Batch, Result, Table},
-    entry::{Entry, Summary, Tree, Version, history_key},
+    entry::{Entry, Summary, Tree, Version, history_key, write_history_key},
     node::{
         Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key, is_empty, summarize_entry,
     },
@@ -15,12 +15,14 @@ use crate::revision::Revision;
 
 /// A node is packed together with up to this many neighbours on each side.
 const NEIGHBOURS: usize = 2;
+/// Each update adds to the history, so its full nodes are packed more cheaply, and a little less tightly.
+const GROWING_HISTORY_NEIGHBOURS: usize = 1;
 /// Nodes are packed to at most this size, so that the next changes fit.
 const PACKED_BYTES: usize = NODE_BYTES / 16 * 15;
 /// A branch gets at least this many children, however long their keys are.
 const CHILDREN_MIN: usize = 4;
-/// Versions that are added in one pass over the trees. This limits the memory of a large delete.
-const VERSIONS_PER_PASS: usize = 16 * 1024;
+/// Versions that are added in one pass over the trees. The next pass reuses their memory.
+const VERSIONS_PER_PASS: usize = 4096;
 
 /// A version of a key.
 pub type KeyVersion<K> = (K, Revision, Version);
@@ -36,7 +38,7 @@ pub fn add_versions<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[KeyVersio
             current.push(key.as_ref(), (!version.tombstone).then(|| Entry::new(*revision, *version, None)));
             writer.header.newest = writer.header.newest.max(*revision);
         }
-        let mut history = Changes::default();
+        let (mut history, mut key) = (Changes::default(), Vec::new());
         for (versions, replaced) in by_key.iter().zip(writer.change(Tree::Current, &current)?) {
             let newest_first = versions.iter().rev().map(|(_, revision, version)| (*revision, *version));
             // A salvage may add a version again whose record was lost.
@@ -44,7 +46,8 @@ pub fn add_versions<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[KeyVersio
             for (revision, version) in newest_first.chain(replaced.map(|entry| (entry.revision, entry.version))) {
                 let entry = Entry::new(revision, version, next.replace((revision, version)));
                 if entry.until.is_some() {
-                    history.push(&history_key(versions[0].0.as_ref(), revision), Some(entry));
+                    write_history_key(versions[0].0.as_ref(), revision, &mut key);
+                    history.push(&key, Some(entry));
                 }
             }
         }
@@ -179,10 +182,11 @@ impl<'a> Writer<'a> {
                 new.push(Child { summary, ..child });
             } else {
                 self.delete(child.id)?;
-                let left = new.split_off(new.len().saturating_sub(NEIGHBOURS));
+                let neighbours = if tree == Tree::History && !fits(&node) { GROWING_HISTORY_NEIGHBOURS } else { NEIGHBOURS };
+                let left = new.split_off(new.len().saturating_sub(neighbours));
                 let mut nodes = left.iter().map(|left| self.take(left.id)).collect::<Result<Vec<_>>>()?;
                 nodes.push(node);
-                for (right, changes) in std::iter::from_fn(&mut next_child).take(NEIGHBOURS) {
+                for (right, changes) in std::iter::from_fn(&mut next_child).take(neighbours) {
                     let before = self.take(right.id)?;
                     nodes.push(self.changed(right.id, &before, Some(right.summary), changes)?.0);
                 }
@@ -192,19 +196,23 @@ impl<'a> Writer<'a> {
         Ok(branch(tree, level, &new))
     }
 
-    fn changed_leaf(&mut self, leaf: Reader<'_>, summary: Option<Summary>, changes: &[Change<'_>]) -> Option<(Vec<u8>, Summary)> {
+    fn changed_leaf(
+        &mut self,
+        leaf: Reader<'_>,
+        mut summary: Option<Summary>,
+        changes: &[Change<'_>],
+    ) -> Option<(Vec<u8>, Summary)> {
         let (tree, first) = (leaf.tree, self.replaced.len());
         self.replaced.resize(first + changes.len(), None);
-        let (mut summary, mut buffer) = (summary, Vec::new());
         let leaf = leaf.change(changes, |at, old| {
             self.replaced[first + at] = Entry::decode(old);
             // A sweep relies on the exact bounds of the history. So its summary is computed again.
             let kept = summary.filter(|_| tree == Tree::Current);
-            summary = kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old, &mut buffer)?));
+            summary = kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?));
         })?;
         let Some(mut summary) = summary else { return Reader::new(&leaf)?.summarize().map(|summary| (leaf, summary)) };
         for (key, value) in changes.iter().filter_map(|(key, value)| Some((key, (*value)?))) {
-            summary.add(&summarize_entry(tree, key, value, &mut buffer)?);
+            summary.add(&summarize_entry(tree, key, value)?);
         }
         Some((leaf, summary))
     }
