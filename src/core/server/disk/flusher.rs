@@ -58,6 +58,8 @@ use quorate_storage::{
 const CHANGES_PER_FLUSH: RangeInclusive<u64> = 2048..=50_000;
 /// A generation is also closed when it has this many bytes for each of these changes.
 const BYTES_PER_CHANGE: usize = 1024;
+/// That rule applies only from this size on. Recent records are read most, and in memory they need no decompression.
+const FLUSH_BYTES_MIN: usize = 6 << 20;
 /// Longest time before a change is written to the tables on disk. The raft log already has it.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
 /// The interval while a long read transaction makes the file grow. Keys that change often are then
@@ -182,7 +184,8 @@ impl FlushSignal {
     /// Requests a flush if a generation of this size must be closed, but only once. A further request
     /// might arrive too late for this generation, and would close the next one early.
     pub(crate) fn request_if_full(&self, bytes: usize, changes: usize) {
-        if changes.max(bytes / BYTES_PER_CHANGE) >= self.shared.changes_per_flush.load(Ordering::Relaxed)
+        if changes.max(if bytes < FLUSH_BYTES_MIN { 0 } else { bytes / BYTES_PER_CHANGE })
+            >= self.shared.changes_per_flush.load(Ordering::Relaxed)
             && !self.shared.is_full.swap(true, Ordering::Relaxed)
         {
             self.now();

@@ -141,6 +141,8 @@ pub struct Compressor {
     sample_interval: usize,
     /// Records since the last sample.
     passed: usize,
+    /// The stored bytes for each plain byte that the last training has reached.
+    ratio: f64,
 }
 
 impl Compressor {
@@ -196,10 +198,17 @@ impl Compressor {
         let joined = test.concat();
         bulk::compress(&joined, LEVEL).ok().filter(|packed| packed.len() < joined.len() / 10 * 9)?;
         self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
+        let ratio_of = |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
+        let before = self.newest.as_mut().map_or(1.0, ratio_of);
+        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary is still as good.
+        let is_as_good = before < 0.5 && (before - self.ratio).abs() < self.ratio / 5.0;
+        if is_as_good && self.sample_interval < SAMPLE_INTERVAL_MAX {
+            return None;
+        }
         // Training fails on samples from which nothing can be learned.
         let mut trained = Encoder::new(number, zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?).ok()?;
-        let before = self.newest.as_mut().map_or(joined.len(), |newest| newest.stored_bytes(test));
-        (trained.stored_bytes(test) < before / 10 * 9).then_some(trained)
+        self.ratio = ratio_of(&mut trained);
+        (self.ratio < before * 0.9).then_some(trained)
     }
 }
 
@@ -430,6 +439,19 @@ mod tests {
         assert_eq!(write(&mut compressor, &store, 4000, &[vec![10; 16_000]]), 16_000 / RATIO_MAX);
         // As after a received snapshot, which lacks the second dictionary.
         assert_eq!(write(&mut compressor, &earlier, 2000, &records(2, 900)[..1]), 1000);
+    }
+
+    #[test]
+    fn unchanged_data_is_trained_on_only_at_the_longest_interval() {
+        let (store, mut compressor, samples) = (MemoryStore::default(), Compressor::default(), records(1, 900));
+        write(&mut compressor, &store, 0, &samples);
+        for (interval, is_trained) in [(1, false), (SAMPLE_INTERVAL_MAX, true)] {
+            // Only a training would replace this value.
+            let marked = compressor.ratio * 1.05;
+            (compressor.ratio, compressor.sample_interval) = (marked, interval);
+            assert!(compressor.train(&samples).is_none());
+            assert_eq!(compressor.ratio.to_bits() != marked.to_bits(), is_trained);
+        }
     }
 
     /// Returns the bytes of all records and dictionaries.
