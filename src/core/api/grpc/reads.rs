@@ -15,8 +15,8 @@ use quorate_state::mvcc::{RangeBudget, View};
 use quorate_storage::backend::BackendError;
 
 /// Limits for reads on a thread that serves clients. Larger reads run on a blocking thread. A page
-/// of 500 keys fits together with its count.
-pub(crate) const INLINE_READ: RangeBudget = RangeBudget { keys_max: 1024, bytes_max: 1024 * 1024 };
+/// of 500 keys fits together with its count, which also steps over the changes that are not flushed yet.
+pub(crate) const INLINE_READ: RangeBudget = RangeBudget { keys_max: 2048, bytes_max: 1024 * 1024 };
 /// Attempts of a large read. The first finds that the result is large, and the second finds its
 /// size. Further ones are needed only if it has grown meanwhile.
 const READ_ATTEMPTS: usize = 5;
