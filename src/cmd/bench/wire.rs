@@ -291,6 +291,9 @@ async fn exchange(
             if answer.len() + chunk.len() > MESSAGE_BYTES_MAX {
                 return Err(Failure::Protocol(format!("an answer above {MESSAGE_BYTES_MAX} bytes")).into());
             }
+            if answer.is_empty() {
+                answer.reserve(framed_length(&chunk).min(MESSAGE_BYTES_MAX));
+            }
             answer.extend_from_slice(&chunk);
         }
     }
@@ -373,23 +376,25 @@ impl Incoming {
 /// Passes each complete message in `buffer` followed by `chunk` to `each`. The rest stays in
 /// `buffer`.
 fn split(buffer: &mut BytesMut, chunk: Bytes, each: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
-    // Most chunks hold whole messages, which are read without a copy.
-    if buffer.is_empty() {
-        let mut rest = &chunk[..];
-        while let Some(message) = next_message(&mut rest)? {
+    let mut rest = &chunk[..];
+    // Only a message that spans chunks is copied.
+    while !buffer.is_empty() && !rest.is_empty() {
+        buffer.put((&mut rest).take(framed_length(buffer) - buffer.len()));
+        if let Some(message) = next_message(&mut &buffer[..])? {
             each(message);
+            buffer.clear();
         }
-        buffer.extend_from_slice(rest);
-        return Ok(());
     }
-    buffer.extend_from_slice(&chunk);
-    let mut rest = &buffer[..];
     while let Some(message) = next_message(&mut rest)? {
         each(message);
     }
-    let read = buffer.len() - rest.len();
-    buffer.advance(read);
+    buffer.extend_from_slice(rest);
     Ok(())
+}
+
+/// Returns the length of the message that `start` begins, with its prefix, as far as it is known.
+fn framed_length(start: &[u8]) -> usize {
+    PREFIX_BYTES + start.get(1..PREFIX_BYTES).map_or(0, |mut length| length.get_u32() as usize)
 }
 
 fn next_message<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Failure> {
@@ -407,11 +412,11 @@ fn next_message<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Failure> {
 /// Encodes a message with its length prefix.
 pub(crate) fn frame(message: &impl Message) -> Bytes {
     let length = message.encoded_len();
-    let mut framed = BytesMut::with_capacity(PREFIX_BYTES + length);
+    let mut framed = Vec::with_capacity(PREFIX_BYTES + length);
     framed.put_u8(0);
     framed.put_u32(u32::try_from(length).expect("the sizes of keys and values are checked when the flags are read"));
-    message.encode(&mut framed).expect("the buffer was made for this message");
-    framed.freeze()
+    message.encode_raw(&mut framed);
+    framed.into()
 }
 
 /// A time limit for a series of waits that share one timer. Setting a timer for each wait would be

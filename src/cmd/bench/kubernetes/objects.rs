@@ -8,7 +8,13 @@
 //! | the pods of a deployment | images and their digests, environment, resources, owner |
 //! | the versions of a pod | name, uid, node, addresses, container ids, times |
 
-use std::time::{Duration, SystemTime};
+use std::{
+    cell::RefCell,
+    collections::HashMap,
+    rc::Rc,
+    sync::LazyLock,
+    time::{Duration, SystemTime},
+};
 
 use bytes::Bytes;
 
@@ -19,6 +25,8 @@ const PODS_PER_DEPLOYMENT: u64 = 5;
 const PODS_PER_NAMESPACE: u64 = 50;
 /// The pods that exist at the start have a random age up to this limit.
 const AGE_SECONDS_MAX: u64 = 30 * 86_400;
+/// Above this number, the cached templates are dropped.
+const TEMPLATES_MAX: usize = 4096;
 const WORDS: [&str; 24] = [
     "api", "audit", "billing", "cache", "cart", "catalog", "checkout", "export", "feed", "gateway", "identity", "index",
     "ingest", "ledger", "mail", "media", "orders", "pricing", "queue", "ranking", "search", "session", "stock", "worker",
@@ -82,19 +90,18 @@ impl Pod {
     }
 
     pub(crate) fn value(&self) -> Bytes {
-        let containers: Vec<Container> =
-            (0..=self.deployment % 3 / 2).map(|n| Container::new(draw(self.deployment, 10 + n))).collect();
+        let template = self.template();
         fields()
-            .with(1, self.metadata(&containers))
-            .with(2, self.spec(&containers))
-            .with(3, self.status(&containers))
+            .with(1, self.metadata(&template.managed_fields))
+            .with(2, self.spec(&template.containers))
+            .with(3, self.status(&template.containers))
             .stored("v1", "Pod")
     }
 
     /// Returns the path and the value of an event about this pod.
     pub(crate) fn event(&self, seed: u64) -> (String, Bytes) {
         let (namespace, pod, node, time) = (self.namespace(), self.name(), node_name(self.node()), now().as_secs());
-        let container = Container::new(draw(self.deployment, 10));
+        let container = &self.template().containers[0];
         let name = format!("{pod}.{seed:016x}");
         let (reason, message) = match self.stage {
             Stage::Pending => ("Scheduled", format!("Successfully assigned {namespace}/{pod} to {node}")),
@@ -108,6 +115,21 @@ impl Pod {
         let event = fields().with(1, metadata).with(2, involved).with(3, reason).with(4, message).entry(5, "kubelet", node);
         let event = event.time(6, time).time(7, time).number(8, 1).with(9, "Normal");
         (format!("events/{namespace}/{name}"), event.stored("v1", "Event"))
+    }
+
+    /// Returns the template of the pod's deployment. Making it each time would double the cost of a value.
+    fn template(&self) -> Rc<Template> {
+        thread_local!(static KNOWN: RefCell<HashMap<u64, Rc<Template>>> = RefCell::default());
+        KNOWN.with_borrow_mut(|known| {
+            if known.len() > TEMPLATES_MAX {
+                known.clear();
+            }
+            Rc::clone(known.entry(self.deployment).or_insert_with(|| {
+                let containers: Vec<_> =
+                    (0..=self.deployment % 3 / 2).map(|n| Container::new(draw(self.deployment, 10 + n))).collect();
+                Rc::new(Template { managed_fields: self.controller_fields(&containers), containers })
+            }))
+        })
     }
 
     fn app(&self) -> String {
@@ -132,7 +154,7 @@ impl Pod {
         self.created + 1 + self.own % 19
     }
 
-    fn metadata(&self, containers: &[Container]) -> Fields {
+    fn metadata(&self, managed_fields: &str) -> Fields {
         let owner = fields().with(1, "ReplicaSet").with(3, self.replica_set()).with(4, uid(self.deployment)).with(5, "apps/v1");
         let mut metadata = metadata(&self.name(), &self.namespace(), self.own, self.created)
             .with(2, self.replica_set() + "-")
@@ -140,19 +162,21 @@ impl Pod {
             .entry(11, "pod-template-hash", suffix(self.deployment, 10))
             .entry(12, "checksum/config", digest(draw(self.deployment, 3)))
             .with(13, owner.number(6, 1).number(7, 1))
-            .with(17, manager("kube-controller-manager", "v1", self.created, &self.controller_fields(containers)));
+            .with(17, manager("kube-controller-manager", "v1", self.created, managed_fields));
         if self.stage >= Stage::Running {
-            let conditions =
-                CONDITIONS.map(|name| list_item("type", name, &field_set("lastProbeTime lastTransitionTime status type")));
-            let owned = format!(
-                r#""f:status":{{"f:conditions":{{{}}},{}}}"#,
-                conditions[1..].join(","),
-                field_set("containerStatuses hostIP hostIPs phase podIP podIPs startTime")
-            );
+            static OWNED: LazyLock<String> = LazyLock::new(|| {
+                let conditions =
+                    CONDITIONS.map(|name| list_item("type", name, &field_set("lastProbeTime lastTransitionTime status type")));
+                format!(
+                    r#""f:status":{{"f:conditions":{{{}}},{}}}"#,
+                    conditions[1..].join(","),
+                    field_set("containerStatuses hostIP hostIPs phase podIP podIPs startTime")
+                )
+            });
             metadata = metadata
                 .entry(12, "cni.example.com/containerID", digest(draw(self.own, 3)))
                 .entry(12, "cni.example.com/podIP", address(self.own) + "/32")
-                .with(17, manager("kubelet", "v1", self.started(), &owned).with(8, "status"));
+                .with(17, manager("kubelet", "v1", self.started(), &OWNED).with(8, "status"));
         }
         if self.stage == Stage::Terminating {
             metadata = metadata.time(9, now().as_secs() + 30).number(10, 30);
@@ -228,6 +252,12 @@ pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
         .with(17, manager("kubelet", API_VERSION, now().as_secs(), &owned));
     let spec = fields().with(1, &name).number(2, 40).micro_time(4, now());
     (format!("leases/kube-node-lease/{name}"), fields().with(1, metadata).with(2, spec).stored(API_VERSION, "Lease"))
+}
+
+/// What the pods of a deployment share.
+struct Template {
+    containers: Vec<Container>,
+    managed_fields: String,
 }
 
 struct Container {
