@@ -26,6 +26,7 @@ pub(crate) mod failure;
 mod figures;
 pub(crate) mod flags;
 mod formats;
+mod go_client;
 mod hash_check;
 pub(crate) mod keys;
 mod kubernetes;

@@ -2,6 +2,7 @@
 
 use super::{
     flags::{self, Load, Shared},
+    go_client::GoClient,
     kubernetes, lease, login, mvcc,
     pool::Pool,
     progress::Progress,
@@ -31,6 +32,8 @@ pub(crate) enum OperationArgs {
     Kubernetes(kubernetes::KubernetesArgs),
     Objects(kubernetes::stored::StoredArgs),
     Mvcc(mvcc::MvccArgs),
+    #[command(skip)]
+    GoClient(GoClient),
 }
 
 /// A command line that measures one operation. The suite defines its loads in this form.
@@ -74,6 +77,7 @@ impl OperationArgs {
             OperationArgs::Lease(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Kubernetes(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Objects(args) => Box::pin(args.run(pool, load)),
+            OperationArgs::GoClient(tool) => Box::pin(tool.run(pool, load)),
             OperationArgs::Login(_) => Box::pin(login::run(pool, load)),
             OperationArgs::Mvcc(_) => bail!("this benchmark uses no endpoints: remove --vs"),
         };

@@ -137,3 +137,31 @@ async fn suite_starts_both_servers_and_leaves_only_its_report() {
     assert!(["<polyline class='A'", "<polyline class='B'", "&lt;script>"].iter().all(|part| page.contains(part)), "{page}");
     assert!(["<script", "src=", "href=", "NaN"].iter().all(|part| !page.contains(part)), "{page}");
 }
+
+/// Under the name `benchmark`, Quorate has the flags and the output of etcd's tool.
+#[tokio::test]
+async fn suite_reads_the_figures_of_the_go_client() {
+    let (directory, program) = (tempfile::tempdir().unwrap(), env!("CARGO_BIN_EXE_quorate"));
+    std::os::unix::fs::symlink(program, directory.path().join("benchmark")).unwrap();
+    let suite = |flag: &str| {
+        let mut command =
+            quorate(&[], &["bench", "suite", "--only=go-put,go-get,go-keep-alive", "--total=200", "--rounds=1", "--pause=0"]);
+        command.args(["--vs", &format!("'{program}' serve"), flag]).current_dir(&directory);
+        command
+    };
+    for (flag, reason) in [
+        ("--members=1", "with --go-client"),
+        ("--go-client=false", "false has failed"),
+        ("--go-client=true", "not printed the summary"),
+    ] {
+        let (code, _, error) = run(&mut suite(flag)).await;
+        assert!(code == 1 && error.contains(reason), "{error}");
+    }
+    let results = json(suite("--go-client=./benchmark").arg("--secure")).await;
+    for load in 0..3 {
+        let round = &results["loads"][load]["b"]["runs"][0];
+        let number = |path| round.pointer(path).unwrap().as_f64().unwrap();
+        assert!((number("/requests_per_second") * number("/seconds") - 200.0).abs() < 1.0, "{round}");
+        assert!(number("/latency_us/p50") < number("/latency_us/max") && number("/server_memory_bytes") > 0.0, "{round}");
+    }
+}

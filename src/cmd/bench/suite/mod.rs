@@ -15,6 +15,7 @@ use serde::Serialize;
 
 use super::{
     flags::Shared,
+    go_client::GoClient,
     kubernetes::stored::StoredObjects,
     operation::{Benchmark, OperationArgs},
     versus::{self, Comparison},
@@ -27,7 +28,7 @@ pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);
 
 /// The names of the loads, with their arguments.
-const LOADS: [(&str, &str); 27] = [
+const LOADS: [(&str, &str); 30] = [
     ("put-1", "put --val-size 256"),
     ("put-100", "put --val-size 256 --clients 100 --conns 12"),
     ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
@@ -43,6 +44,9 @@ const LOADS: [(&str, &str); 27] = [
     ("keep-alive", "lease --clients 1000 --conns 90"),
     ("watch", "watch --streams 10 --watchers-per-stream 100 --total 2000 --clients 10 --conns 10"),
     ("kubernetes", "kubernetes --clients 100 --conns 3"),
+    ("go-put", "put --val-size 256 --key-space-size 100000 --clients 100"),
+    ("go-get", "range 00000000 --clients 100"),
+    ("go-keep-alive", "lease-keepalive --clients 100"),
     ("objects-create", "objects create --clients 100"),
     ("objects-count", "objects count"),
     ("objects-first", "objects first"),
@@ -72,6 +76,9 @@ pub(crate) struct SuiteArgs {
     /// Use mutual TLS for clients and members, and log in as a user
     #[arg(long)]
     secure: bool,
+    /// etcd's tool `benchmark`; it sends the loads go-*, with etcd's Go client on one connection
+    #[arg(long, value_name = "PROGRAM")]
+    go_client: Option<PathBuf>,
     /// Run only these loads
     #[arg(long, value_delimiter = ',', value_name = "LOAD", value_parser = LOADS.map(|(name, _)| name))]
     only: Vec<String>,
@@ -113,15 +120,19 @@ impl SuiteArgs {
         let mut signals = Signals::listen().map_err(|error| anyhow!("{error}"))?;
         let a = format!("quorate {}", env!("CARGO_PKG_VERSION"));
         let mut suite = Suite { a, b: String::new(), members: self.members, loads: Vec::new(), incomplete: None };
-        let loads: Vec<_> =
-            LOADS.iter().filter(|(name, _)| self.only.is_empty() || self.only.iter().any(|only| only == name)).collect();
+        let can_run = |name: &str| self.go_client.is_some() || !name.starts_with("go-");
+        if let Some(name) = self.only.iter().find(|name| !can_run(name)) {
+            bail!("the load {name} needs etcd's tool benchmark: give its path with --go-client");
+        }
+        let is_wanted = |name: &str| can_run(name) && (self.only.is_empty() || self.only.iter().any(|only| only == name));
+        let loads: Vec<_> = LOADS.iter().filter(|(name, _)| is_wanted(name)).collect();
         let (credentials, mut kept) = (self.secure.then(|| Credentials::create(&self.dir)).transpose()?, None);
         for (n, &&(name, arguments)) in loads.iter().enumerate() {
             note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
             let compared = tokio::select! {
                 biased;
                 () = signals.wait() => Err(anyhow!("interrupted")),
-                compared = Box::pin(self.compare(shared, command, arguments, credentials.as_ref(), &mut kept)) => compared,
+                compared = Box::pin(self.compare(shared, command, (name, arguments), credentials.as_ref(), &mut kept)) => compared,
             };
             match compared.with_context(|| format!("load {name}")) {
                 Ok((comparison, version)) => {
@@ -141,7 +152,7 @@ impl SuiteArgs {
         &self,
         shared: &Shared,
         command: &str,
-        arguments: &str,
+        (name, arguments): (&str, &str),
         credentials: Option<&Credentials>,
         kept: &mut Option<(Servers, Servers)>,
     ) -> anyhow::Result<(Comparison, String)> {
@@ -182,6 +193,9 @@ impl SuiteArgs {
         if let OperationArgs::Objects(args) = &mut cli.operation {
             args.objects = self.objects;
             cli.shared.rounds = if args.is_run_once() { 1 } else { shared.rounds };
+        }
+        if let Some(program) = self.go_client.clone().filter(|_| name.starts_with("go-")) {
+            cli.operation = OperationArgs::GoClient(GoClient::new(program, arguments, &cli.shared));
         }
         let compared = (versus::compare(&cli.shared, &cli.operation).await?, theirs.version.clone());
         *kept = matches!(cli.operation, OperationArgs::Objects(_)).then_some((ours, theirs));
