@@ -26,7 +26,11 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use tokio::{sync::watch, task::yield_now, time::timeout_at};
+use tokio::{
+    sync::watch,
+    task::{spawn_blocking, yield_now},
+    time::{sleep, timeout_at},
+};
 
 use self::{
     changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals, queued_proposals::QueuedProposals,
@@ -46,7 +50,7 @@ use quorate_raft::{
     AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite, Node, NodeOptions, Role, recover,
 };
 use quorate_state::apply::Proposal;
-use quorate_storage::wal::LogWriter;
+use quorate_storage::wal::{LogWriter, panic_text};
 
 /// Missed ticks that are made up for after a pause. More would only cause needless elections.
 const MISSED_TICKS_MAX: u32 = 2;
@@ -209,18 +213,24 @@ impl NodeLoop {
     /// Runs turns until [`NodeHandle::stop`] or a fault. `fault` receives the text for the operator.
     pub async fn run(mut self, handle: NodeHandle, fault: impl FnOnce(String)) {
         let ended = AssertUnwindSafe(self.run_turns()).catch_unwind().await;
+        let writer = self.writer.take();
         self.end();
         match ended {
             Ok(Ok(())) => {}
             Ok(Err(log_fault)) => fault(log_fault.to_string()),
             Err(panic) => fault(format!("consensus broke an invariant: {}; {:?}", panic_text(&*panic), handle.status())),
         }
+        // This waits for the disk, which must not block the links. The writer reports its own panics.
+        let _ = spawn_blocking(|| drop(writer)).await;
     }
 
     async fn run_turns(&mut self) -> Result<(), LogFault> {
         self.begin()?;
         while self.turn()? == Turn::Continue {
-            if self.has_work() {
+            if self.node.has_more_to_send() {
+                // The next turn reads the log for a follower. The links must send and receive all else first.
+                sleep(Duration::from_millis(1)).await;
+            } else if self.has_work() {
                 yield_now().await;
             } else {
                 let (mailbox, wake_on) = (&self.mailbox, self.wakes_on());
@@ -597,10 +607,6 @@ fn ticks_due(now: Instant, due: Instant, tick: Duration) -> (u32, Instant) {
         return (MISSED_TICKS_MAX, now + tick);
     }
     (missed as u32, due + tick * missed as u32)
-}
-
-fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
-    panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic")
 }
 
 #[cfg(test)]

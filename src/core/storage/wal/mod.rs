@@ -22,5 +22,5 @@ mod record;
 mod tail;
 mod writer;
 
-pub use engine::{EngineLog, FileSizes};
+pub use engine::{EngineLog, FileSizes, panic_text};
 pub use writer::LogWriter;
