@@ -200,8 +200,9 @@ impl Compressor {
         self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
         let ratio_of = |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
         let before = self.newest.as_mut().map_or(1.0, ratio_of);
-        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary is still as good.
-        let is_as_good = before < 0.5 && (before - self.ratio).abs() < self.ratio / 5.0;
+        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary still helps as much.
+        let without = ratio_of(&mut Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?);
+        let is_as_good = before < without * 0.75 && (before - self.ratio).abs() < self.ratio / 5.0;
         if is_as_good && self.sample_interval < SAMPLE_INTERVAL_MAX {
             return None;
         }
@@ -452,6 +453,14 @@ mod tests {
             assert!(compressor.train(&samples).is_none());
             assert_eq!(compressor.ratio.to_bits() != marked.to_bits(), is_trained);
         }
+    }
+
+    #[test]
+    fn useless_dictionary_is_replaced_although_the_ratio_is_the_same() {
+        let (mut compressor, mut padded) = (Compressor::default(), records(2, 900));
+        write(&mut compressor, &MemoryStore::default(), 0, &records(1, 750));
+        padded.iter_mut().for_each(|record| record[250..].fill(b' '));
+        assert!(compressor.train(&padded).is_some());
     }
 
     /// Returns the bytes of all records and dictionaries.

@@ -176,11 +176,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns the value of the last pair at or before `key`, and whether it is that of `key`. The value is
-/// empty if there is no such pair.
-pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<(&'a [u8], bool)> {
-    let (passed, next) = pass(&mut node.get(HEAD_BYTES..)?, key, 0, &[])?;
-    Some(next.filter(|(shared, suffix, _)| key[*shared..] == **suffix).map_or((passed.value, false), |(.., value)| (value, true)))
+/// Returns the value of the last pair at or before `key`, and whether it is that of `key`.
+pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<(Option<&'a [u8]>, bool)> {
+    let mut pairs = node.get(HEAD_BYTES..).filter(|pairs| pairs.first().is_none_or(|shared| *shared == 0))?;
+    let (passed, next) = pass(&mut pairs, key, 0, &[])?;
+    let own = next.and_then(|(shared, suffix, value)| (key[shared..] == *suffix).then_some(value));
+    Some((own.or((!passed.bytes.is_empty()).then_some(passed.value)), own.is_some()))
 }
 
 /// Takes the pairs before `key` from `pairs`, and the pair after those. The pair before `pairs` has

@@ -22,8 +22,9 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
             return Ok(None);
         };
         let is_expected = |_: &_| node[0] == Tree::Current as u8 && level.is_none_or(|level| node[1] == level);
-        let (mut value, is_of_key) = find(node, key).filter(is_expected).ok_or_else(|| damaged(id))?;
-        if node[1] == 0 || value.is_empty() {
+        let (value, is_of_key) = find(node, key).filter(is_expected).ok_or_else(|| damaged(id))?;
+        let Some(mut value) = value else { return Ok(None) };
+        if node[1] == 0 {
             return is_of_key.then(|| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
         }
         (id, level) = (take_varint(&mut value).ok_or_else(|| damaged(id))?, Some(node[1] - 1));

@@ -105,6 +105,16 @@ fn lookups_and_sizes_are_right_for_keys_that_begin_with_each_other() {
 }
 
 #[test]
+fn lookup_in_a_malformed_node_is_not_a_missing_key() {
+    // A leaf whose first key shares bytes, and a branch whose child has no id.
+    for root in [&[1, 0, 1, 1, 1, b'k', 0][..], &[1, 1, 0, 1, 0, b'a']] {
+        let store = MemoryStore::default();
+        store.commit(&mut |batch| batch.put(Table::Node, &(Tree::Current as u64).to_be_bytes(), root)).unwrap();
+        assert!(current_entry(&*store.read().unwrap(), b"k").unwrap_err().is_damage());
+    }
+}
+
+#[test]
 fn trees_shrink_when_keys_are_deleted_and_swept() {
     let (store, all) = (MemoryStore::default(), (0..12_000).collect::<Vec<u32>>());
     write(&store, &all, 5000, false);
