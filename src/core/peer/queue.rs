@@ -105,13 +105,10 @@ impl Queue {
     /// Wakes the stream if messages wait. Call it once after several pushes, so that they leave in
     /// one batch.
     pub(crate) fn wake(&self) {
-        let waker = {
-            let mut state = self.state.lock();
-            if state.waiting.is_empty() { None } else { state.current_waker().take() }
-        };
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        let mut state = self.state.lock();
+        let waker = if state.waiting.is_empty() { None } else { state.current_waker().take() };
+        drop(state);
+        waker.into_iter().for_each(Waker::wake);
     }
 
     /// Creates a stream that takes from this queue. Any earlier one ends.
@@ -122,9 +119,7 @@ impl Queue {
             (state.taken, state.is_linked) = (false, true);
             (state.stream, state.waker.take())
         };
-        if let Some(earlier) = earlier {
-            earlier.wake();
-        }
+        earlier.into_iter().for_each(Waker::wake);
         Outgoing { queue: Arc::clone(self), stream, is_return: false }
     }
 
@@ -136,9 +131,7 @@ impl Queue {
         let earlier =
             std::mem::replace(&mut state.return_stream, ReturnStream { number, is_open: true, ..ReturnStream::default() });
         drop(state);
-        if let Some(earlier) = earlier.waker {
-            earlier.wake();
-        }
+        earlier.waker.into_iter().for_each(Waker::wake);
         Outgoing { queue: Arc::clone(self), stream: number, is_return: true }
     }
 

@@ -110,6 +110,7 @@ type DefragmentReply = oneshot::Sender<std::result::Result<(), String>>;
 /// Largest number of queued requests.
 const WAKES_MAX: usize = 16;
 
+#[derive(Default)]
 struct Shared {
     allocated: AtomicU64,
     in_use: AtomicU64,
@@ -121,7 +122,7 @@ struct Shared {
     is_full: AtomicBool,
     flushed: ApplyProgress,
     stopped: AtomicBool,
-    slow_apply_micros: AtomicUsize,
+    slow_apply: Duration,
 }
 
 impl FlushSignal {
@@ -130,16 +131,10 @@ impl FlushSignal {
     pub fn new(slow_apply: Duration) -> (Self, Receiver<Wake>) {
         let (wake, woken) = crossbeam_channel::bounded(WAKES_MAX);
         let shared = Shared {
-            allocated: AtomicU64::new(0),
-            in_use: AtomicU64::new(0),
-            charged: AtomicU64::new(0),
-            peak_charged: AtomicU64::new(0),
             usable: AtomicU64::new(u64::MAX),
             changes_per_flush: AtomicUsize::new(*CHANGES_PER_FLUSH.start() as usize),
-            is_full: AtomicBool::new(false),
-            flushed: ApplyProgress::default(),
-            stopped: AtomicBool::new(false),
-            slow_apply_micros: AtomicUsize::new(slow_apply.as_micros() as usize),
+            slow_apply,
+            ..Shared::default()
         };
         (Self { shared: Arc::new(shared), wake }, woken)
     }
@@ -203,7 +198,7 @@ impl FlushSignal {
     }
 
     pub fn slow_apply(&self) -> Duration {
-        Duration::from_micros(self.shared.slow_apply_micros.load(Ordering::Relaxed) as u64)
+        self.shared.slow_apply
     }
 
     /// Bytes on disk as of the last flush.

@@ -48,13 +48,6 @@ struct Inner {
     outdated: BTreeSet<i64>,
 }
 
-impl Inner {
-    fn clear(&mut self) {
-        self.deadlines.clear();
-        self.outdated.clear();
-    }
-}
-
 impl LeaseClock {
     pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
         Self { lessor, inner: Mutex::default(), origin: now, election_timeout, revoked: Notify::new() }
@@ -70,14 +63,14 @@ impl LeaseClock {
         if is_self && inner.leading.is_some_and(|(leading, _)| leading == term) {
             return;
         }
-        inner.clear();
-        inner.leading = is_self.then_some((term, false));
+        *inner = Inner { leading: is_self.then_some((term, false)), ..Inner::default() };
     }
 
     /// Removes the deadlines because a received snapshot replaced all leases. This never happens on
     /// a leader.
     pub(crate) fn reload(&self) {
-        self.inner.lock().clear();
+        let mut inner = self.inner.lock();
+        *inner = Inner { leading: inner.leading, ..Inner::default() };
     }
 
     /// Applies the effects of entries up to one of `term`.

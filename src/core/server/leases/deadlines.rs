@@ -20,12 +20,6 @@ pub(crate) struct Deadlines {
 }
 
 impl Deadlines {
-    /// Removes everything. Called when this member stops being the leader.
-    pub(crate) fn clear(&mut self) {
-        self.deadlines.clear();
-        self.queue.clear();
-    }
-
     /// Replaces all deadlines. This is much faster than setting them one by one.
     pub(crate) fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
         self.deadlines = leases.collect();

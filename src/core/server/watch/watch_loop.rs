@@ -74,8 +74,6 @@ struct Mailbox {
     /// All open streams, to end them when the thread stops.
     streams: HashMap<StreamId, Arc<WatchQueue>>,
     stop: bool,
-    /// The thread waits on the condition variable.
-    asleep: bool,
 }
 
 /// A request of a stream to the hub.
@@ -291,13 +289,8 @@ impl Shared {
 
     /// Changes the mailbox and wakes the thread if it sleeps.
     fn update_mailbox(&self, put: impl FnOnce(&mut Mailbox)) {
-        let mut mailbox = self.mailbox.lock();
-        put(&mut mailbox);
-        let wake = std::mem::take(&mut mailbox.asleep);
-        drop(mailbox);
-        if wake {
-            self.filled.notify_one();
-        }
+        put(&mut self.mailbox.lock());
+        self.filled.notify_one();
     }
 
     fn end_streams(&self) {
@@ -344,11 +337,7 @@ impl WatchLoop {
     fn run(&mut self) -> Result<(), WatchFault> {
         loop {
             let mut mailbox = self.shared.mailbox.lock();
-            while mailbox.is_empty() && !self.hub.has_work() {
-                mailbox.asleep = true;
-                self.shared.filled.wait(&mut mailbox);
-            }
-            mailbox.asleep = false;
+            self.shared.filled.wait_while(&mut mailbox, |mailbox| mailbox.is_empty() && !self.hub.has_work());
             if mailbox.stop {
                 return Ok(());
             }
