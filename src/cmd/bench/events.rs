@@ -6,9 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use futures_util::{StreamExt, future::LocalBoxFuture, stream::FuturesUnordered};
 use prost::Message;
-use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
 use tokio::{sync::Notify, time::timeout};
 
 use super::{
@@ -22,33 +23,6 @@ use super::{
 /// Limit of writes whose response time is kept. The delay of an event from an earlier write counts
 /// from the oldest write that is kept.
 const WRITES_MAX: usize = 1 << 20;
-
-/// The needed fields of etcd's message. Decoding skips the keys and values.
-#[derive(Message)]
-struct WatchResponse {
-    #[prost(bool, tag = "3")]
-    created: bool,
-    #[prost(bool, tag = "4")]
-    canceled: bool,
-    #[prost(int64, tag = "5")]
-    compact_revision: i64,
-    #[prost(string, tag = "6")]
-    cancel_reason: String,
-    #[prost(message, repeated, tag = "11")]
-    events: Vec<Event>,
-}
-
-#[derive(Message)]
-struct Event {
-    #[prost(message, optional, tag = "2")]
-    kv: Option<KeyValue>,
-}
-
-#[derive(Message)]
-struct KeyValue {
-    #[prost(int64, tag = "3")]
-    mod_revision: i64,
-}
 
 /// One stream with any number of watchers.
 pub(crate) struct WatchStream {
@@ -93,9 +67,9 @@ impl WatchStream {
     /// Waits for the next chunk of the stream, and passes the revision of each event to `each`.
     async fn receive(&mut self, each: &dyn Fn(i64)) -> Result<(), Failure> {
         let mut messages = Vec::new();
-        self.incoming.receive(&mut |message| messages.push(WatchResponse::decode(message))).await?;
+        self.incoming.receive(&mut |message| messages.push(Bytes::copy_from_slice(message))).await?;
         for message in messages {
-            let response = message.map_err(|error| Failure::Protocol(error.to_string()))?;
+            let response = WatchResponse::decode(message).map_err(|error| Failure::Protocol(error.to_string()))?;
             if response.canceled {
                 let reason = if response.compact_revision > 0 { "its revision is compacted" } else { &response.cancel_reason };
                 return Err(Failure::Other(format!("the server cancelled a watcher: {reason}")));

@@ -27,10 +27,10 @@ pub(crate) struct GoClient {
 }
 
 impl GoClient {
-    /// Adds the credentials of `shared` to `arguments`, which are separated by spaces.
+    /// Adds the certificate of `shared` to `arguments`, which are separated by spaces. It also names the
+    /// user. With a password, the client would log in again for each stream.
     pub(crate) fn new(program: PathBuf, arguments: &str, shared: &Shared) -> Self {
-        let mut arguments: Vec<_> =
-            arguments.split(' ').chain(["--precise", "--user", &shared.user]).map(OsString::from).collect();
+        let mut arguments: Vec<_> = arguments.split(' ').chain(["--precise"]).map(OsString::from).collect();
         for (flag, file) in [("--cacert", &shared.cacert), ("--cert", &shared.cert), ("--key", &shared.tls_key)] {
             arguments.extend(file.iter().flat_map(|file| [flag.into(), file.into()]));
         }

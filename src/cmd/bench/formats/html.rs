@@ -71,6 +71,9 @@ fn details(section: &Section<'_>) -> String {
     let first = &section.sides[0].runs[0];
     let mut out = format!("<h2>{}</h2>\n", escape(&section.title));
     out += &match section.arguments {
+        Some(arguments) if first.operation == "go-client" => {
+            return format!("{out}<p><code>benchmark {}</code></p>\n", escape(arguments));
+        }
         Some(arguments) => format!("<p><code>quorate bench {}</code></p>\n", escape(arguments)),
         None => format!("<p>Clients: {}. Connections: {}. Pace: {}.</p>\n", first.clients, first.connections, first.pace()),
     };

@@ -28,7 +28,9 @@ impl Credentials {
         ca.distinguished_name.push(DnType::CommonName, "CA of quorate bench");
         (ca.is_ca, ca.key_usages) = (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyUsagePurpose::KeyCertSign]);
         let (ca, key) = (CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?, KeyPair::generate()?);
-        let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.signed_by(&key, &ca)?;
+        let mut own = CertificateParams::new(["127.0.0.1".to_owned()])?;
+        own.distinguished_name.push(DnType::CommonName, USER);
+        let certificate = own.signed_by(&key, &ca)?;
         for (name, text) in [("ca", ca.pem()), ("cert", certificate.pem()), ("key", key.serialize_pem())] {
             fs::write(directory.path().join(name), text)?;
         }
