@@ -3,15 +3,16 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
-    thread::JoinHandle,
+    thread::{self, JoinHandle, ThreadId},
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, unbounded};
+use futures_util::FutureExt;
 use parking_lot::{Condvar, Mutex};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
 
@@ -110,9 +111,9 @@ fn member_with(options: LoopOptions, voters: &[u64], log: Arc<dyn LogStore>, tra
 
     let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
     let raft = raft.run(handle.clone(), move |text| faults_in.send(text).unwrap());
-    let raft = std::thread::spawn(|| tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(raft));
+    let raft = thread::spawn(|| tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(raft));
     let applied = Arc::new(Applied::default());
-    let consumer = std::thread::spawn({
+    let consumer = thread::spawn({
         let (handle, applied) = (handle.clone(), Arc::clone(&applied));
         move || consume(&tasks, &handle, &applied)
     });
@@ -165,7 +166,7 @@ impl Member {
         let deadline = Instant::now() + TIMEOUT;
         while !reached(&self.handle) {
             assert!(Instant::now() < deadline, "{what}: {:?}", self.handle.status());
-            std::thread::park_timeout(Duration::from_millis(1));
+            thread::park_timeout(Duration::from_millis(1));
         }
     }
 }
@@ -436,6 +437,13 @@ fn invalid_peer_message_is_dropped() {
 struct ImmediateWriter {
     log: Arc<dyn LogStore>,
     persisted: Persisted,
+    dropped_on: Arc<OnceLock<ThreadId>>,
+}
+
+impl Drop for ImmediateWriter {
+    fn drop(&mut self) {
+        self.dropped_on.set(thread::current().id()).unwrap();
+    }
 }
 
 impl GroupWriter for ImmediateWriter {
@@ -476,6 +484,7 @@ struct Stepped {
     tasks: Receiver<ApplyTask>,
     sent: Arc<SentMessages>,
     configuration: Configuration,
+    writer_dropped_on: Arc<OnceLock<ThreadId>>,
 }
 
 impl Stepped {
@@ -483,7 +492,7 @@ impl Stepped {
         let log: Arc<dyn LogStore> = Arc::new(MemoryLog::default());
         bootstrap(&*log, [1, 2].map(|id: u64| (id, Bytes::copy_from_slice(&id.to_be_bytes()))).to_vec()).unwrap();
         let (tasks_in, tasks) = unbounded();
-        let sent = Arc::new(SentMessages::default());
+        let (sent, writer_dropped_on) = (Arc::new(SentMessages::default()), Arc::default());
         let wiring = Wiring {
             metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
@@ -491,8 +500,10 @@ impl Stepped {
             dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),
             snapshot_refused: Box::new(|index| panic!("state of {index} refused")),
             start_writer: {
-                let log = Arc::clone(&log);
-                Box::new(move |persisted| Ok(Box::new(ImmediateWriter { log: Arc::clone(&log), persisted })))
+                let (log, dropped_on) = (Arc::clone(&log), Arc::clone(&writer_dropped_on));
+                Box::new(move |persisted| {
+                    Ok(Box::new(ImmediateWriter { log: Arc::clone(&log), persisted, dropped_on: Arc::clone(&dropped_on) }))
+                })
             },
             clock: Clock::Custom(Arc::new(SimulatedClock::new(Instant::now(), crate::clock::unix_millis()))),
         };
@@ -507,7 +518,7 @@ impl Stepped {
             configuration = configuration.after(MembershipChange::AddVoter(index));
             handle.progress(Progress::ConfChange { index, accepted: true, configuration: configuration.clone() });
         }
-        let mut stepped = Self { handle, raft, tasks, sent, configuration };
+        let mut stepped = Self { handle, raft, tasks, sent, configuration, writer_dropped_on };
         stepped.settle();
         stepped.applied(2);
         stepped
@@ -637,4 +648,34 @@ fn follower_forwards_within_the_leaders_capacity() {
         follower.receive(wire::Message { entries, ..append });
         follower.applied(last.0);
     }
+}
+
+/// Regression: a catch-up kept the raft thread so busy that the links to the other members starved.
+#[tokio::test]
+async fn loop_pauses_between_its_reads_for_a_follower() {
+    let mut leader = Stepped::new();
+    leader.lead();
+    leader.handle.unreachable(2);
+    for (id, data) in (1..=20).zip(large_puts()) {
+        leader.handle.queue_proposal(id, data).unwrap();
+        leader.settle();
+    }
+    let Stepped { handle, raft, sent, .. } = leader;
+    handle.deliver(vec![wire::Message { from: 2, to: 1, r#type: APPEND_RESPONSE, term: 2, index: 4, ..Default::default() }]);
+    let last_sent = || sent.0.lock().iter().flat_map(|message| &message.entries).map(|entry| entry.index).max().unwrap();
+    let mut running = Box::pin(raft.run(handle, |fault| panic!("{fault}")));
+    let mut poll = || running.as_mut().now_or_never().map_or_else(last_sent, |()| panic!("it has ended"));
+    let first = poll();
+    assert!((5..23).contains(&first), "{first}");
+    assert_eq!([poll(), poll()], [first; 2], "the runtime has not advanced its timers");
+}
+
+/// Regression: a stopping member with a stalled disk no longer served its peer port.
+#[tokio::test]
+async fn stopping_loop_waits_for_the_disk_on_another_thread() {
+    let mut leader = Stepped::new();
+    leader.lead();
+    leader.handle.stop(false);
+    leader.raft.run(leader.handle, |fault| panic!("{fault}")).await;
+    assert_ne!(*leader.writer_dropped_on.get().unwrap(), thread::current().id());
 }
