@@ -172,7 +172,7 @@ impl LeaseService {
             }
         };
         let caller = credentials.authorize(&self.server, check).await?;
-        let has_many_keys = keys && has_many_keys(&self.server, id);
+        let has_many_keys = keys && has_many_keys(&self.server.state.lessor.read(), id);
         let _turn = if has_many_keys { Some(admit_long_read(&self.server, credentials).await?) } else { None };
         let here = || lease_time_left_here(&self.server, id, keys);
         let reply = self.ask_leader(here, |leader| self.link.lease_time_to_live(leader, id, keys)).await?;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 
+use super::renewals::read_lessor;
 use crate::server::handle::ServerHandle;
 use quorate_state::apply::Command;
 
@@ -33,10 +34,8 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 async fn write_checkpoints(server: &ServerHandle) {
     let mut last = None;
     while server.leases.is_leading() {
-        let ids: Vec<i64> = server.state.lessor.read().after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect();
-        if ids.is_empty() {
-            return;
-        }
+        let ids = read_lessor(server, None, move |all| all.after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect());
+        let Some(ids) = ids.await.ok().filter(|ids: &Vec<i64>| !ids.is_empty()) else { return };
         last = ids.last().copied();
         let now = server.clock.now();
         let checkpoint = |id| {

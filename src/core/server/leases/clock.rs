@@ -15,6 +15,8 @@ use super::deadlines::Deadlines;
 use crate::clock::Clock;
 use quorate_state::{apply::Effect, lease::Lessor};
 
+const WAITING_THREADS_MAX: u32 = 16;
+
 /// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewal {
@@ -36,6 +38,8 @@ pub struct LeaseClock {
     origin: Instant,
     election_timeout: Duration,
     revoked: Notify,
+    /// Each call that waits for the lessor on a blocking thread holds a read lock. It is fair.
+    pub(super) waiting: Arc<tokio::sync::RwLock<()>>,
 }
 
 #[derive(Default)]
@@ -50,7 +54,8 @@ struct Inner {
 
 impl LeaseClock {
     pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
-        Self { lessor, inner: Mutex::default(), origin: now, election_timeout, revoked: Notify::new() }
+        let waiting = Arc::new(tokio::sync::RwLock::with_max_readers((), WAITING_THREADS_MAX));
+        Self { lessor, inner: Mutex::default(), origin: now, election_timeout, revoked: Notify::new(), waiting }
     }
 
     fn since_origin(&self, now: Instant) -> Duration {
@@ -79,6 +84,7 @@ impl LeaseClock {
         let mut inner = self.inner.lock();
         match inner.leading {
             Some((leading, false)) if leading <= term => {
+                // Renewals lock in the other order. That is safe, because only this thread writes the lessor.
                 let lessor = self.lessor.read();
                 let start = at + self.election_timeout;
                 inner.deadlines.replace_all(lessor.iter().map(|(id, lease)| (id, start + seconds(lease.seconds_left()))));
@@ -93,16 +99,15 @@ impl LeaseClock {
         }
     }
 
-    /// Renews a lease.
-    pub fn renew(&self, id: i64, now: Instant) -> Renewal {
+    /// Renews a lease as of `now`. Renewals may overtake each other, so a deadline never moves back.
+    pub fn renew(&self, lessor: &Lessor, id: i64, now: Instant) -> Renewal {
         let Some(mut inner) = self.leading() else { return Renewal::NotLeader };
-        let lessor = self.lessor.read();
         let Some(lease) = lessor.get(id) else { return Renewal::Gone };
-        let at = self.since_origin(now);
-        if inner.deadlines.get(id).is_some_and(|deadline| deadline <= at) {
+        let (at, deadline) = (self.since_origin(now), inner.deadlines.get(id));
+        if deadline.is_some_and(|deadline| deadline <= at) {
             return Renewal::Expired;
         }
-        inner.deadlines.set(id, at + seconds(lease.granted_secs));
+        inner.deadlines.set(id, deadline.unwrap_or_default().max(at + seconds(lease.granted_secs)));
         Renewal::Renewed { ttl_secs: lease.granted_secs, was_checkpointed: lease.remaining_secs > 0 }
     }
 
@@ -233,7 +238,7 @@ mod tests {
         }
 
         fn renew(&self, id: i64, secs: f64) -> Renewal {
-            self.clock.renew(id, self.at(secs))
+            self.clock.renew(&self.lessor.read(), id, self.at(secs))
         }
     }
 
@@ -261,6 +266,15 @@ mod tests {
         assert!(world.due(19.8).is_empty());
         assert_eq!(world.clock.time_left(1, world.at(12.9)), Some(Duration::from_secs(7)));
         assert_eq!(world.due(19.9), [1]);
+    }
+
+    #[test]
+    fn delayed_renewal_neither_shortens_nor_revives_a_lease() {
+        let world = World::leading();
+        world.grant(1, 10, 0.0);
+        assert_eq!([world.renew(1, 9.0), world.renew(1, 2.0)], [renewed(10); 2]);
+        assert_eq!((world.due(18.0), world.due(19.0)), (vec![], vec![1]));
+        assert_eq!(world.renew(1, 18.0), Renewal::Expired);
     }
 
     #[test]

@@ -15,69 +15,61 @@ const STALE_ENTRIES_MAX: usize = 1024;
 /// Deadlines of all leases, as durations since a fixed time of the caller's clock.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
-    deadlines: HashMap<i64, Duration>,
+    /// When each lease is due next, and whether that is only a retry, because it has expired.
+    deadlines: HashMap<i64, (Duration, bool)>,
     queue: BinaryHeap<Reverse<(Duration, i64)>>,
 }
 
 impl Deadlines {
     /// Replaces all deadlines. This is much faster than setting them one by one.
     pub(crate) fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
-        self.deadlines = leases.collect();
-        self.queue = self.deadlines.iter().map(|(id, deadline)| Reverse((*deadline, *id))).collect();
+        self.deadlines = leases.map(|(id, deadline)| (id, (deadline, false))).collect();
+        self.queue = self.deadlines.iter().map(|(id, (due, _))| Reverse((*due, *id))).collect();
     }
 
     /// Sets the deadline of a new or renewed lease.
     pub(crate) fn set(&mut self, id: i64, deadline: Duration) {
-        match self.deadlines.insert(id, deadline) {
-            // The queue has an entry with an earlier time. The new deadline is found when that is
-            // reached.
-            Some(before) if before <= deadline => {}
-            _ => self.queue.push(Reverse((deadline, id))),
+        // If the queue has an entry with an earlier time, the new deadline is found when that is reached.
+        if self.deadlines.insert(id, (deadline, false)).is_none_or(|(before, _)| deadline < before) {
+            self.queue.push(Reverse((deadline, id)));
         }
         self.remove_stale_entries();
     }
 
-    /// Rebuilds the queue when most of its entries are outdated. Entries of removed or renewed
+    /// Rebuilds the queue when most of it is unused or outdated. Entries of removed or renewed
     /// leases stay there until their old deadline, which may be years ahead.
     fn remove_stale_entries(&mut self) {
-        if self.queue.len() > 2 * self.deadlines.len() + STALE_ENTRIES_MAX {
-            self.queue = self.deadlines.iter().map(|(id, deadline)| Reverse((*deadline, *id))).collect();
+        if self.queue.capacity() > 4 * self.deadlines.len() + STALE_ENTRIES_MAX {
+            self.queue = self.deadlines.iter().map(|(id, (due, _))| Reverse((*due, *id))).collect();
         }
     }
 
     /// Removes a lease.
     pub(crate) fn remove(&mut self, id: i64) {
         self.deadlines.remove(&id);
+        self.deadlines.shrink_to(4 * self.deadlines.len());
+        self.remove_stale_entries();
     }
 
-    /// Returns the deadline of the lease, or `None` if there is no such lease.
+    /// Returns the deadline of the lease, or `None` if there is no such lease. It is zero once
+    /// [`Self::due`] has returned the lease, so that a delayed renewal cannot succeed any more.
     pub(crate) fn get(&self, id: i64) -> Option<Duration> {
-        self.deadlines.get(&id).copied()
+        self.deadlines.get(&id).map(|&(deadline, has_expired)| if has_expired { Duration::ZERO } else { deadline })
     }
 
     /// Returns leases that have expired at `now`, at most `limit`. Each is returned again at
-    /// `retry`, unless it is removed by then.
+    /// the later time `retry`, unless it is removed by then.
     pub(crate) fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {
         let mut due = Vec::new();
-        let mut again = Vec::new();
-        while due.len() < limit {
-            let Some(Reverse((at, id))) = self.queue.peek().copied() else { break };
-            if at > now {
-                break;
-            }
+        while let Some(&Reverse((_, id))) = self.queue.peek().filter(|Reverse((at, _))| *at <= now && due.len() < limit) {
             self.queue.pop();
-            match self.deadlines.get(&id).copied() {
-                None => {}
-                Some(deadline) if deadline > now => self.queue.push(Reverse((deadline, id))),
-                // A lease that was removed and granted again is in the queue twice.
-                Some(_) if due.contains(&id) => {}
-                Some(_) => {
-                    due.push(id);
-                    again.push(Reverse((retry, id)));
-                }
+            let Some(next) = self.deadlines.get_mut(&id) else { continue };
+            if next.0 <= now {
+                *next = (retry, true);
+                due.push(id);
             }
+            self.queue.push(Reverse((next.0, id)));
         }
-        self.queue.extend(again);
         due
     }
 }
@@ -129,6 +121,19 @@ mod tests {
         assert_eq!(deadlines.deadlines.len(), 1);
         assert!(deadlines.queue.len() < 2 * STALE_ENTRIES_MAX, "{}", deadlines.queue.len());
         assert_eq!(deadlines.due(s(5), s(12), 10), [0]);
+    }
+
+    #[test]
+    fn revoked_and_expired_leases_free_their_memory() {
+        for now in [0, 5] {
+            let mut deadlines = Deadlines::default();
+            (0..20_000).for_each(|id| deadlines.set(id, s(5)));
+            while !deadlines.due(s(now), s(12), 100).is_empty() {}
+            (1..20_000).for_each(|id| deadlines.remove(id));
+            assert!(deadlines.deadlines.capacity() + deadlines.queue.capacity() < 2 * STALE_ENTRIES_MAX);
+            assert_eq!(deadlines.due(s(now), s(12), 10), [0; 0], "a retry keeps its time");
+            assert_eq!(deadlines.due(s(12), s(19), 10), [0]);
+        }
     }
 
     #[test]

@@ -51,8 +51,11 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
 }
 
 async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
+    let now = server.clock.now();
+    // Renewals that have arrived in time may still wait for a long write. They come first.
+    drop(server.clock.timeout(server.limits.request_timeout, server.leases.waiting.write()).await);
     let Some(term) = server.leases.leading_term() else { return };
-    let expired = server.leases.due(EXPIRED_PER_CHECK, server.limits.request_timeout, server.clock.now());
+    let expired = server.leases.due(EXPIRED_PER_CHECK, server.limits.request_timeout, now);
     if expired.is_empty() {
         return;
     }

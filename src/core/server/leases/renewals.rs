@@ -1,5 +1,7 @@
 //! Renewals and remaining times of leases, answered by the leader.
 
+use std::sync::Arc;
+
 use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
     peer::LeaseTimeToLiveReply,
@@ -8,7 +10,7 @@ use tokio::task::spawn_blocking;
 
 use super::clock::Renewal;
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
-use quorate_state::apply::Command;
+use quorate_state::{apply::Command, lease::Lessor};
 
 /// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
 /// in seconds, 0 for an unknown lease.
@@ -20,46 +22,41 @@ use quorate_state::apply::Command;
 /// # Errors
 /// When leadership cannot be confirmed.
 pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Result<Option<Vec<i64>>, Unavailable> {
-    if !server.leases.is_leading() {
-        return Ok(None);
-    }
-    server.linearizable().await?;
-    if !server.is_leader() {
+    if !confirm_leadership(server).await? {
         return Ok(None);
     }
     let clock = &server.clock;
     let deadline = clock.now() + server.limits.request_timeout;
-    let mut ttls = vec![0; ids.len()];
-    let mut checkpoints = Vec::new();
+    let mut renewals: Vec<_> = ids.iter().map(|id| (*id, Renewal::Gone)).collect();
     let mut caught_up = false;
-    // Positions in `ids` without an answer.
-    let mut left: Vec<usize> = (0..ids.len()).collect();
-    while !left.is_empty() {
-        let now = clock.now();
-        let (mut unknown, mut expired) = (Vec::new(), Vec::new());
-        for at in left {
-            match server.leases.renew(ids[at], now) {
-                Renewal::NotLeader => return Ok(None),
-                Renewal::Gone if caught_up => {}
-                Renewal::Gone => unknown.push(at),
-                Renewal::Expired => expired.push(at),
-                Renewal::Renewed { ttl_secs, was_checkpointed } => {
-                    server.metrics.lease_renewed.inc();
-                    ttls[at] = ttl_secs;
-                    checkpoints.extend(was_checkpointed.then_some(LeaseCheckpoint { id: ids[at], remaining_ttl: 0 }));
-                }
-            }
-        }
-        if !unknown.is_empty() {
+    loop {
+        let (leases, now) = (Arc::clone(&server.leases), clock.now());
+        let renew = move |lessor: &Lessor| {
+            let left = renewals.iter_mut().filter(|(_, renewal)| !matches!(renewal, Renewal::Renewed { .. }));
+            left.for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, now));
+            renewals
+        };
+        renewals = read_lessor(server, None, renew).await?;
+        let has = |wanted| renewals.iter().any(|(_, renewal)| *renewal == wanted);
+        if has(Renewal::NotLeader) {
+            return Ok(None);
+        } else if has(Renewal::Gone) && !std::mem::replace(&mut caught_up, true) {
             server.linearizable().await?;
-            caught_up = true;
-        } else if !expired.is_empty() {
-            if now >= deadline {
-                return Err(Unavailable::Timeout);
-            }
+        } else if !has(Renewal::Expired) {
+            break;
+        } else if now >= deadline {
+            return Err(Unavailable::Timeout);
+        } else {
             Box::pin(server.leases.wait_for_revocation(clock)).await;
         }
-        left = [unknown, expired].concat();
+    }
+    let (mut ttls, mut checkpoints) = (vec![0; ids.len()], Vec::new());
+    for (ttl, (id, renewal)) in ttls.iter_mut().zip(renewals) {
+        if let Renewal::Renewed { ttl_secs, was_checkpointed } = renewal {
+            server.metrics.lease_renewed.inc();
+            *ttl = ttl_secs;
+            checkpoints.extend(was_checkpointed.then_some(LeaseCheckpoint { id, remaining_ttl: 0 }));
+        }
     }
     if !checkpoints.is_empty() {
         let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
@@ -69,9 +66,9 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
 }
 
 /// Whether listing the keys of a lease takes too long for a thread that serves clients.
-pub(crate) fn has_many_keys(server: &ServerHandle, id: i64) -> bool {
+pub(crate) fn has_many_keys(lessor: &Lessor, id: i64) -> bool {
     const MANY_KEYS: usize = 2000;
-    server.state.lessor.read().get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
+    lessor.get(id).is_some_and(|lease| lease.key_count() > MANY_KEYS)
 }
 
 /// Returns the remaining time of a lease if this member leads, else `None`.
@@ -83,28 +80,37 @@ pub(crate) async fn lease_time_left_here(
     id: i64,
     keys: bool,
 ) -> Result<Option<LeaseTimeToLiveReply>, Unavailable> {
-    if !server.leases.is_leading() {
+    if !confirm_leadership(server).await? {
         return Ok(None);
     }
-    server.linearizable().await?;
-    if !server.is_leader() {
-        return Ok(None);
-    }
-    if server.state.lessor.read().get(id).is_none() {
+    if read_lessor(server, None, move |lessor| lessor.get(id).is_none()).await? {
         // The grant may be acknowledged but not yet applied here, so this member catches up.
         server.linearizable().await?;
     }
-    let on_thread = server.clone();
-    let read = move || {
-        on_thread.state.lessor.read().get(id).map(|lease| (lease.granted_secs, if keys { lease.keys() } else { Vec::new() }))
-    };
-    let found =
-        if keys && has_many_keys(server, id) { spawn_blocking(read).await.map_err(|_| Unavailable::Stopped)? } else { read() };
-    let Some((granted_ttl_secs, keys)) = found else {
+    let read = move |lessor: &Lessor| lessor.get(id).map(|lease| (lease.granted_secs, if keys { lease.keys() } else { vec![] }));
+    let Some((granted_ttl_secs, keys)) = read_lessor(server, keys.then_some(id), read).await? else {
         return Ok(Some(LeaseTimeToLiveReply { ttl_secs: -1, ..LeaseTimeToLiveReply::default() }));
     };
     let Some(left) = server.leases.time_left(id, server.clock.now()) else { return Ok(None) };
     Ok(Some(LeaseTimeToLiveReply { ttl_secs: left.as_secs().cast_signed(), granted_ttl_secs, keys }))
+}
+
+async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> {
+    Ok(server.leases.is_leading() && server.linearizable().await.map(|()| server.is_leader())?)
+}
+
+/// Reads the leases, and perhaps all keys of the lease `listed`. The caller may be the raft thread, and
+/// a large write locks the leases for seconds. So a read that takes long uses a blocking thread.
+pub(super) async fn read_lessor<T: Send + 'static>(
+    server: &ServerHandle,
+    listed: Option<i64>,
+    read: impl FnOnce(&Lessor) -> T + Send + 'static,
+) -> Result<T, Unavailable> {
+    if let Some(lessor) = server.state.lessor.try_read().filter(|lessor| !listed.is_some_and(|id| has_many_keys(lessor, id))) {
+        return Ok(read(&lessor));
+    }
+    let (turn, lessor) = (Arc::clone(&server.leases.waiting).read_owned().await, Arc::clone(&server.state.lessor));
+    spawn_blocking(move || (read(&lessor.read()), turn).0).await.map_err(|_| Unavailable::Stopped)
 }
 
 #[cfg(test)]
@@ -151,6 +157,26 @@ mod tests {
         });
         let answers = Some(Ok(Some(vec![0, 5, 0])));
         assert_eq!(gone.as_mut().now_or_never(), answers, "those that never were are gone; two rounds serve all");
+    }
+
+    /// Regression: a forwarded call blocked the raft thread during a long transaction, which caused an election.
+    #[tokio::test]
+    async fn calls_wait_for_a_write_without_blocking_their_thread() {
+        let server = isolated_server();
+        server.state.lessor.write().grant(7, 600, &Generation::default());
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], Clock::System.now());
+        let mut calls =
+            Box::pin(async { tokio::try_join!(renew_leases_here(&server, &[7]), lease_time_left_here(&server, 7, true)) });
+        assert!(calls.as_mut().now_or_never().is_none());
+        answer_read(&server);
+        {
+            let _applying = server.state.lessor.write();
+            assert!(calls.as_mut().now_or_never().is_none() && server.leases.is_leading());
+            assert!(server.leases.waiting.try_write().is_err(), "expiry waits for them");
+        }
+        let (ttls, left) = calls.await.unwrap();
+        assert_eq!((ttls, left.unwrap().granted_ttl_secs), (Some(vec![600]), 600));
     }
 
     /// Otherwise the next leader would give the lease the remaining time of the checkpoint.
