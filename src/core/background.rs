@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tracing::debug;
 
 use crate::clock;
@@ -45,6 +45,13 @@ pub(crate) fn return_free_memory() {
 /// compiled again for each of them.
 pub(crate) fn spawn_task<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(work.boxed())
+}
+
+/// Frees each task as it ends, until none is left. May be cancelled.
+pub(crate) async fn all_ended(tasks: &mut JoinSet<()>) {
+    while let Some(ended) = tasks.join_next().await {
+        ended.unwrap_or_else(|error| tracing::error!(%error, "a task ended in a panic"));
+    }
 }
 
 /// Runs `work` on a new low-priority thread.

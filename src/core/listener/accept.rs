@@ -52,6 +52,7 @@ use super::{
     socket::{ClientStream, Protocol},
 };
 use crate::{
+    background::all_ended,
     http_limits::{h2_server, http1_server},
     peer::is_connection_error,
     security::{
@@ -121,8 +122,8 @@ pub(crate) async fn serve<G, GB, H>(
         let accepted = tokio::select! {
             () = &mut stopped => break,
             accepted = accept_with_slot(&listener, &server.limits) => accepted,
+            never = all_ended(&mut connections).then(|()| std::future::pending()) => never,
         };
-        remove_ended(&mut connections);
         let (accepted, slot) = match accepted {
             Ok(accepted) => accepted,
             Err(error) if is_connection_error(&error) => continue,
@@ -141,8 +142,7 @@ pub(crate) async fn serve<G, GB, H>(
         connections.spawn_on(server.serve_connection(accepted).map(|()| drop(counted)), &thread);
     }
     drop(listener);
-    let all_ended = async { while connections.join_next().await.is_some() {} };
-    if timeout(STOP_GRACE, all_ended).await.is_err() {
+    if timeout(STOP_GRACE, all_ended(&mut connections)).await.is_err() {
         tracing::debug!(connections = connections.len(), "closing connections with open requests");
         connections.shutdown().await;
     }
@@ -227,14 +227,6 @@ async fn open(
         return Err(Some("only gRPC is served here, but the client uses HTTP/1".to_owned()));
     }
     Ok((protocol, stream))
-}
-
-fn remove_ended(connections: &mut JoinSet<()>) {
-    while let Some(ended) = connections.try_join_next() {
-        if let Err(error) = ended {
-            tracing::error!(%error, "serving a connection ended in a panic");
-        }
-    }
 }
 
 /// Handles the requests of a connection until it is closed.

@@ -139,7 +139,7 @@ impl Listener {
     }
 
     /// Converts the socket for the peer protocol, which accepts connections itself.
-    pub(crate) fn into_peer(self) -> PeerListener {
+    pub(crate) fn into_peer(self, handshakes: &tokio::runtime::Handle) -> PeerListener {
         let peer: PeerListener = match self.socket {
             Socket::Tcp(listener) => listener.into(),
             Socket::Unix { listener, _file } => {
@@ -149,7 +149,7 @@ impl Listener {
                 listener.into()
             }
         };
-        peer.with_tls(self.tls, self.plain)
+        peer.with_tls(self.tls, self.plain, handshakes.clone())
     }
 
     pub(super) async fn accept(&self) -> io::Result<Accepted> {

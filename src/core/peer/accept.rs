@@ -17,6 +17,7 @@ use std::{
 use tokio::{
     io::{AsyncRead, ReadBuf},
     net::{TcpListener, UnixListener},
+    runtime::Handle,
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
     time::Sleep,
@@ -71,6 +72,8 @@ struct TlsAccess {
     tls: Arc<ServerTls>,
     /// Whether connections without TLS are accepted too.
     plain: bool,
+    /// Runs the handshakes. Their signatures would delay heartbeats on the raft thread.
+    runtime: Handle,
 }
 
 impl From<TcpListener> for PeerListener {
@@ -87,8 +90,8 @@ impl From<UnixListener> for PeerListener {
 
 impl PeerListener {
     /// Requires a TLS handshake. With `plain`, connections that do not begin one are accepted too.
-    pub(crate) fn with_tls(self, tls: Option<Arc<ServerTls>>, plain: bool) -> Self {
-        Self { tls_access: tls.map(|tls| TlsAccess { tls, plain }), ..self }
+    pub(crate) fn with_tls(self, tls: Option<Arc<ServerTls>>, plain: bool, runtime: Handle) -> Self {
+        Self { tls_access: tls.map(|tls| TlsAccess { tls, plain, runtime }), ..self }
     }
 }
 
@@ -196,8 +199,8 @@ impl Stream for Incoming {
                         }
                         continue;
                     };
-                    let opener = Arc::clone(&self.opener);
-                    self.opening.spawn(async move { opener.open(half_open, tls_access, socket, remote).await });
+                    let (opener, runtime) = (Arc::clone(&self.opener), tls_access.runtime.clone());
+                    self.opening.spawn_on(async move { opener.open(half_open, tls_access, socket, remote).await }, &runtime);
                 }
                 Err(error) if is_connection_error(&error) => {}
                 Err(error) => {
@@ -222,7 +225,7 @@ impl Opener {
     async fn open(
         &self,
         mut half_open: HalfOpen,
-        TlsAccess { tls, plain }: TlsAccess,
+        TlsAccess { tls, plain, .. }: TlsAccess,
         socket: Socket,
         remote: Option<SocketAddr>,
     ) -> Option<Opened> {

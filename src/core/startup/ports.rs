@@ -34,6 +34,7 @@ use crate::{
         v2::KeysApi,
         watch::WatchService,
     },
+    background::all_ended,
     config::{ListenUrl, ServerConfig},
     listener::{
         accept::{self, ConnectionLimits, Listener},
@@ -94,14 +95,6 @@ impl ServingPorts {
     pub(crate) async fn end_peers(mut self) {
         self.close_peers.cancel();
         all_ended(&mut self.peers).await;
-    }
-}
-
-async fn all_ended(listeners: &mut JoinSet<()>) {
-    while let Some(ended) = listeners.join_next().await {
-        if let Err(error) = ended {
-            tracing::error!(%error, "a listener ended in a panic");
-        }
     }
 }
 
@@ -199,7 +192,7 @@ impl BoundPorts {
         }
         let (inbound, ids) = member.inbound();
         let (inbound, outbox, close) = (Arc::clone(inbound), Arc::clone(member.outbox()), serving.close_peers.clone());
-        let listeners = self.peers.into_iter().map(Listener::into_peer).collect();
+        let listeners = self.peers.into_iter().map(|listener| listener.into_peer(jobs)).collect();
         let until = async move { close.cancelled().await };
         serving.peers.spawn_on(
             async move {

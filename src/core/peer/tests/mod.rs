@@ -1,6 +1,7 @@
 //! Tests of the links between members: only the links, no Raft and no storage, over loopback.
 
 mod half_open;
+mod handshakes;
 mod links;
 mod snapshot_resume;
 mod snapshots;

@@ -345,8 +345,9 @@ impl ReceivedSnapshots {
             && ready.index == index
             && let Slot::Ready(Ready { path, disk, .. }) = std::mem::replace(&mut *slot, Slot::Empty)
         {
-            drop(disk);
+            // A file that has no name when it is closed is freed gradually, on another thread.
             self.files.remove(&path);
+            drop(disk);
         }
     }
 
@@ -450,8 +451,8 @@ impl Drop for IncomingSnapshot {
         if self.path.as_os_str().is_empty() {
             return;
         }
-        self.disk = None;
         self.snapshots.files.remove(&self.path);
+        self.disk = None;
         *self.snapshots.slot.lock() = Slot::Empty;
     }
 }

@@ -1,0 +1,39 @@
+//! TLS handshakes stay off the raft thread, where many of them would cause an election.
+
+use std::{sync::Arc, task::Poll};
+
+use futures_util::{StreamExt, future::poll_fn};
+use tokio::{
+    net::{TcpListener, TcpStream},
+    runtime::{Builder, Runtime},
+};
+
+use super::LIMITS;
+use crate::{
+    peer::{PeerListener, accept::Incoming},
+    security::tls::{
+        IdentityFiles, ServerTls, TlsSettings,
+        testing::{Authority, Files, Leaf},
+    },
+};
+
+#[test]
+fn handshake_runs_on_its_own_runtime() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cert, key) = Files(dir.path()).put("peer", &Authority::new("authority").issue(&Leaf::default()));
+    let settings = TlsSettings { identity: Some(IdentityFiles { cert, key }), ..TlsSettings::default() };
+    let tls = Arc::new(ServerTls::new("test", "peer-trusted-ca-file", &settings).unwrap());
+    let [raft, jobs] = [(); 2].map(|()| Builder::new_current_thread().enable_all().build().unwrap());
+    let tasks = || [&raft, &jobs].map(|runtime: &Runtime| runtime.metrics().num_alive_tasks());
+    raft.block_on(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let listener = PeerListener::from(listener).with_tls(Some(tls), false, jobs.handle().clone());
+        let mut incoming = Incoming::new(vec![listener], LIMITS).unwrap();
+        poll_fn(
+            |cx| if incoming.poll_next_unpin(cx).is_pending() && tasks() == [0, 0] { Poll::Pending } else { Poll::Ready(()) },
+        )
+        .await;
+        assert_eq!(tasks(), [0, 1]);
+    });
+}
