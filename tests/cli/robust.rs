@@ -10,6 +10,7 @@
 //! | `paused` | a leader process that is paused and continued |
 //! | `start_stop` | a second server on the same directory or port, and shutdown |
 
+mod bursts;
 mod honest_clients;
 mod large_ranges;
 mod leaderless;

@@ -30,7 +30,7 @@ pub(super) struct Group {
 /// All groups, indexed by their keys.
 #[derive(Default)]
 pub(super) struct Groups {
-    groups: Slab<Group>,
+    groups: Slab<Box<Group>>,
     by_key: HashMap<Bytes, GroupId>,
     by_range: RangeIndex<GroupId>,
 }
@@ -59,6 +59,7 @@ impl Groups {
         match &self.groups.remove(id).keys {
             Keys::One(key) => {
                 self.by_key.remove(key);
+                self.by_key.shrink_to(4 * self.by_key.len());
             }
             Keys::Range { start, end } => self.by_range.remove(start, end),
         }
@@ -125,11 +126,9 @@ impl Groups {
     }
 
     fn insert(&mut self, keys: Keys) -> GroupId {
-        let id = self.groups.insert(Group { keys: keys.clone(), synced: Vec::new(), matched: Vec::new(), members: 0 });
+        let id = self.groups.insert(Box::new(Group { keys: keys.clone(), synced: Vec::new(), matched: Vec::new(), members: 0 }));
         match keys {
-            Keys::One(key) => {
-                self.by_key.insert(key, id);
-            }
+            Keys::One(key) => _ = self.by_key.insert(key, id),
             Keys::Range { start, end } => self.by_range.insert(start, end, id),
         }
         id

@@ -69,7 +69,8 @@ pub(crate) struct WatchHub {
     pub(super) revision: i64,
     /// This map is never iterated, because its order is random.
     streams: HashMap<StreamId, Stream>,
-    pub(super) watchers: Slab<Watcher>,
+    /// A slab never shrinks. With boxes, a removed watcher leaves only 16 bytes behind.
+    pub(super) watchers: Slab<Box<Watcher>>,
     bounds: WatchLimits,
     /// The estimated memory of all watchers.
     watcher_bytes: usize,
@@ -171,6 +172,8 @@ impl WatchHub {
         for index in self.closed.split_off(left) {
             self.remove_watcher(index);
         }
+        self.closed.shrink_to(left.next_power_of_two());
+        self.streams.shrink_to(4 * self.streams.len());
         left > 0
     }
 
@@ -203,7 +206,7 @@ impl WatchHub {
         let asking = self.streams.get_mut(&stream).expect("looked up above");
         let id = asking.choose_id(spec.watch_id);
         let from = if spec.start_revision == 0 { current + 1 } else { spec.start_revision };
-        let index = self.watchers.insert(Watcher {
+        let index = self.watchers.insert(Box::new(Watcher {
             stream,
             id,
             bytes,
@@ -216,7 +219,7 @@ impl WatchHub {
             reads_all_until: 0,
             state: State::Behind { from },
             outlet: Arc::clone(&asking.outlet),
-        });
+        }));
         asking.watchers.insert(id, index);
         asking.watcher_bytes += bytes;
         self.watcher_bytes += bytes;

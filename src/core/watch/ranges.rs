@@ -73,7 +73,7 @@ impl Keys {
 /// Maps distinct ranges to values, and finds the ranges that contain a key.
 #[derive(Debug)]
 pub(super) struct RangeIndex<T> {
-    nodes: Slab<Node<T>>,
+    nodes: Slab<Box<Node<T>>>,
     root: Link,
 }
 
@@ -116,7 +116,7 @@ impl<T: Copy> RangeIndex<T> {
     /// Inserts a range, which must not be in the index yet.
     pub(crate) fn insert(&mut self, start: Bytes, end: End, value: T) {
         let last = self.nodes.vacant_key();
-        let new = self.nodes.insert(Node { start, end, value, left: None, right: None, height: 1, last });
+        let new = self.nodes.insert(Box::new(Node { start, end, value, left: None, right: None, height: 1, last }));
         self.root = Some(self.insert_below(self.root, new));
     }
 

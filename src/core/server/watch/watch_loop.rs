@@ -28,6 +28,7 @@ use tonic::Status;
 
 use super::queue::{QueuedEvents, WatchQueue};
 use crate::{
+    background::{RETURN_INTERVAL, return_free_memory},
     limits::{
         WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES, WATCHERS_BYTES_GUARANTEED,
         WATCHERS_BYTES_PER_STREAM,
@@ -337,12 +338,17 @@ impl WatchLoop {
     fn run(&mut self) -> Result<(), WatchFault> {
         loop {
             let mut mailbox = self.shared.mailbox.lock();
-            self.shared.filled.wait_while(&mut mailbox, |mailbox| mailbox.is_empty() && !self.hub.has_work());
+            self.shared.filled.wait_while_for(
+                &mut mailbox,
+                |mailbox| mailbox.is_empty() && !self.hub.has_work(),
+                RETURN_INTERVAL,
+            );
             if mailbox.stop {
                 return Ok(());
             }
             drop(mailbox);
             self.turn()?;
+            return_free_memory();
         }
     }
 
