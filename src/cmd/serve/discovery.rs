@@ -11,6 +11,7 @@ use super::{
     settings::Settings,
     tls::{self, TlsFlagError},
 };
+use crate::cmd::support::client::address;
 use crate::cmd::support::name_server::{NameServerError, name_server};
 use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
@@ -103,21 +104,10 @@ fn user(settings: &Settings) -> Result<Option<UserPassword>, DiscoveryFlagError>
 
 /// The URL of an endpoint. `by_default` decides whether one without a scheme uses TLS.
 fn endpoint_url(endpoint: &str, by_default: bool) -> Result<String, DiscoveryFlagError> {
-    let refused = || DiscoveryFlagError::Endpoint(endpoint.to_owned());
-    if endpoint.starts_with("unix:") || endpoint.starts_with("unixs:") {
-        return Ok(endpoint.to_owned());
-    }
-    let (scheme, host) = match endpoint.split_once("://") {
-        Some((scheme @ ("http" | "https"), host)) => (scheme, host),
-        Some(_) => return Err(refused()),
-        None => (if by_default { "https" } else { "http" }, endpoint),
-    };
-    let host = host.trim_end_matches('/');
-    let has_port = host.rsplit_once(':').is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok());
-    if !has_port || host.contains(['/', ' ', '@']) {
-        return Err(refused());
-    }
-    Ok(format!("{scheme}://{host}"))
+    let has_port =
+        |url: &str| url.rsplit_once(':').is_some_and(|(start, port)| !start.ends_with('/') && port.parse::<u16>().is_ok());
+    let url = address(endpoint, by_default).ok().filter(|url| url.starts_with("unix") || has_port(url));
+    url.ok_or_else(|| DiscoveryFlagError::Endpoint(endpoint.to_owned()))
 }
 
 #[cfg(test)]
