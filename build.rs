@@ -13,8 +13,8 @@ fn main() -> io::Result<()> {
     if setting("PROFILE") != "release" || setting("TARGET") != "x86_64-unknown-linux-gnu" {
         return Ok(());
     }
-    // Assembly code and the start of the program have no section for each function.
-    let mut script = "SECTIONS { .text.server : { *(.text)\n".to_owned();
+    // Assembly code and the start of the program have no section for each function. A profile marks functions as hot.
+    let mut script = "SECTIONS { .text.server : { *(.text) *(.text.hot.*)\n".to_owned();
     for group in FUNCTIONS.split("\n\n") {
         let sections: Vec<_> = group.lines().map(|name| format!(".text.{name}* .text.unlikely.{name}*")).collect();
         script += &format!("*({})\n", sections.join("\n"));

@@ -504,6 +504,22 @@ fn every_file_has_a_head_and_a_limited_length() {
 }
 
 #[test]
+fn release_builds_get_the_profile_and_stable_symbols() {
+    let flags = |package: &str, profile: &str| {
+        let output = std::process::Command::new(root().join(".cargo/rustc-wrapper"))
+            .args(format!("echo -C opt-level=3 -C metadata=ab12 --out-dir target/{profile}/deps").split(' '))
+            .envs([("CARGO_PKG_NAME", package), ("CARGO_PKG_VERSION", "7.8.9")])
+            .output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    let profile = root().join(".cargo/quorate.profdata");
+    assert!(profile.is_file() && flags("h2", "dist").contains(&format!("-Cprofile-use={} ", profile.display())));
+    assert!(flags("h2", "release").contains("metadata=h2-7.8.9 "));
+    assert!(!flags("quorate-core", "release").contains("7.8.9"));
+    assert_eq!(flags("h2", "debug"), "-C opt-level=3 -C metadata=ab12 --out-dir target/debug/deps\n");
+}
+
+#[test]
 fn paths_are_found_and_resolved() {
     let text = r##"
         //! use nothing::of::this;
