@@ -104,7 +104,7 @@ pub(crate) struct Incoming {
     /// use CPU time.
     pause: Option<Pin<Box<Sleep>>>,
     opener: Arc<Opener>,
-    /// Handshakes in progress. The opener limits their number.
+    /// Handshakes in progress.
     opening: JoinSet<Option<Opened>>,
     slots: Arc<Semaphore>,
 }
@@ -185,6 +185,10 @@ impl Stream for Incoming {
                     Ok(None) => {}
                     Err(error) => warn!(%error, "a handshake with a peer ended in a panic"),
                 }
+            }
+            // An evicted handshake keeps its socket until its own thread runs. Its end wakes this task.
+            if self.opening.len() >= 2 * self.opener.limits.half_open_max {
+                return Poll::Pending;
             }
             match ready!(self.poll_listeners(context)) {
                 Ok((socket, remote, at)) => {
