@@ -23,8 +23,9 @@ pub enum DefragmentError {
 /// A defragmentation in progress. Dropping it removes the copy.
 pub struct Defragmentation {
     source: Arc<dyn Durable>,
-    copy: StoreCopy,
+    /// Dropped before the copy: a file is freed gradually only if it has no name when it is closed.
     file: NewStateFile,
+    copy: StoreCopy,
 }
 
 /// A state file that is removed unless it is installed.
@@ -93,5 +94,43 @@ fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<(), DefragmentEr
     match files.state_disk_space().map(|disk| disk.usable(0)) {
         Some(usable) if usable < needed => Err(DefragmentError::NoSpace { needed, usable }),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+    use quorate_testing::MemoryStore;
+
+    #[derive(Default)]
+    struct OneFile {
+        store: Arc<MemoryStore>,
+        was_open_at_removal: Mutex<Option<bool>>,
+    }
+
+    impl BackendFiles for OneFile {
+        fn new_path(&self) -> PathBuf {
+            "copy".into()
+        }
+        fn open(&self, _: &Path) -> Result<Arc<dyn Durable>, BackendError> {
+            Ok(Arc::clone(&self.store) as _)
+        }
+        fn install(&self, _: &Path) -> Result<(), String> {
+            unreachable!("the copy is abandoned")
+        }
+        fn remove(&self, _: &Path) {
+            *self.was_open_at_removal.lock() = Some(Arc::strong_count(&self.store) > 1);
+        }
+    }
+
+    #[test]
+    fn abandoned_copy_is_removed_before_it_is_closed() {
+        let files = Arc::new(OneFile::default());
+        drop(Defragmentation::begin(Arc::new(MemoryStore::default()), Arc::clone(&files) as _).unwrap());
+        assert_eq!(*files.was_open_at_removal.lock(), Some(true));
     }
 }
