@@ -27,6 +27,7 @@ use crate::{
 use quorate_state::{
     apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
     key_range::KeyRange,
+    lease::Lessor,
     mvcc::{RangeBudget, fits_in_budget},
 };
 
@@ -99,8 +100,8 @@ async fn read_txn(
     if !request.success.iter().chain(&request.failure).all(is_serializable) {
         server.linearizable().await?;
     }
-    let caller =
-        credentials.authorize(&server, |auth, author| auth.check_txn(author, &request, &server.state.lessor.read())).await?;
+    // Only puts name leases. A long write may hold the lock of the real ones.
+    let caller = credentials.authorize(&server, |auth, author| auth.check_txn(author, &request, &Lessor::default())).await?;
     Stage::Read.begin();
     server.metrics.txn.inc();
     let (reply, reservation) = run_within_limits(&server, &credentials, request).await?;
@@ -195,4 +196,32 @@ fn reads_ranges(request: &TxnRequest) -> bool {
         Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
         _ => false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use quorate_proto::etcdserverpb::{AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
+
+    use super::*;
+    use crate::server::testing::isolated_server;
+    use quorate_state::auth::{AuthCommand, Author};
+    use quorate_storage::backend::Generation;
+
+    /// Regression: with users, it blocked all connections of its thread until the write had ended.
+    #[tokio::test]
+    async fn serializable_transaction_does_not_wait_for_a_write() {
+        let server = isolated_server();
+        for command in [
+            AuthCommand::UserAdd(AuthUserAddRequest { name: "root".into(), ..AuthUserAddRequest::default() }),
+            AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }),
+            AuthCommand::Enable(AuthEnableRequest {}),
+        ] {
+            server.state.auth.apply(&command, &Author::default(), 1, false, &Generation::default()).unwrap();
+        }
+        let root = Author { user: "root".into(), revision: server.state.auth.revision() };
+        let _applying = server.state.lessor.write();
+        let read = txn(server.clone(), RequestCredentials::default().verified_as(root), TxnRequest::default());
+        assert!(matches!(read.now_or_never(), Some(Ok(_))));
+    }
 }
