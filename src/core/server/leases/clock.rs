@@ -99,12 +99,12 @@ impl LeaseClock {
         }
     }
 
-    /// Renews a lease as of `now`. Renewals may overtake each other, so a deadline never moves back.
-    pub fn renew(&self, lessor: &Lessor, id: i64, now: Instant) -> Renewal {
+    /// Renews a lease from `now` on, unless it had expired when the renewal `arrived`. A deadline never moves back.
+    pub fn renew(&self, lessor: &Lessor, id: i64, arrived: Instant, now: Instant) -> Renewal {
         let Some(mut inner) = self.leading() else { return Renewal::NotLeader };
         let Some(lease) = lessor.get(id) else { return Renewal::Gone };
         let (at, deadline) = (self.since_origin(now), inner.deadlines.get(id));
-        if deadline.is_some_and(|deadline| deadline <= at) {
+        if deadline.is_some_and(|deadline| deadline <= self.since_origin(arrived)) {
             return Renewal::Expired;
         }
         inner.deadlines.set(id, deadline.unwrap_or_default().max(at + seconds(lease.granted_secs)));
@@ -238,7 +238,7 @@ mod tests {
         }
 
         fn renew(&self, id: i64, secs: f64) -> Renewal {
-            self.clock.renew(&self.lessor.read(), id, self.at(secs))
+            self.clock.renew(&self.lessor.read(), id, self.at(secs), self.at(secs))
         }
     }
 

@@ -42,10 +42,10 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
     let mut in_flight = InFlight::new();
     loop {
         tokio::select! {
-            // In a fixed order, so that a simulation is reproducible.
+            // In a fixed order, so that a simulation is reproducible. Slow checks must not starve the proposals.
             biased;
-            () = ticks.tick() => expire_leases(server, &mut in_flight).await,
             Some(()) = in_flight.next() => {}
+            () = ticks.tick() => expire_leases(server, &mut in_flight).await,
         }
     }
 }

@@ -30,10 +30,10 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
     let mut renewals: Vec<_> = ids.iter().map(|id| (*id, Renewal::Gone)).collect();
     let mut caught_up = false;
     loop {
-        let (leases, now) = (Arc::clone(&server.leases), clock.now());
+        let (leases, arrived, own_clock) = (Arc::clone(&server.leases), clock.now(), clock.clone());
+        // A client counts the TTL from the response. So it begins anew after each wait.
         let renew = move |lessor: &Lessor| {
-            let left = renewals.iter_mut().filter(|(_, renewal)| !matches!(renewal, Renewal::Renewed { .. }));
-            left.for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, now));
+            renewals.iter_mut().for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, arrived, own_clock.now()));
             renewals
         };
         renewals = read_lessor(server, None, renew).await?;
@@ -44,7 +44,7 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
             server.linearizable().await?;
         } else if !has(Renewal::Expired) {
             break;
-        } else if now >= deadline {
+        } else if arrived >= deadline {
             return Err(Unavailable::Timeout);
         } else {
             Box::pin(server.leases.wait_for_revocation(clock)).await;
@@ -115,15 +115,36 @@ pub(super) async fn read_lessor<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use futures_util::FutureExt;
 
     use super::*;
     use crate::{
         clock::Clock,
-        server::{consensus::mailbox::Inbox, testing::isolated_server},
+        server::{
+            consensus::mailbox::Inbox,
+            leases::expiry::run_lease_expiry,
+            testing::{isolated_server, isolated_server_with},
+        },
     };
     use quorate_state::apply::Proposal;
     use quorate_storage::backend::Generation;
+    use quorate_testing::SimulatedClock;
+
+    /// Returns a leader with the lease 7 of 600 s and the expired lease 8, and a function that lets seconds pass.
+    fn leader_with_leases() -> (ServerHandle, impl Fn(u64)) {
+        let clock = Arc::new(SimulatedClock::new(Clock::System.now(), 0));
+        let server = isolated_server_with(Duration::from_secs(60), Clock::Custom(Arc::clone(&clock) as _));
+        for (id, ttl_secs) in [(7, 600), (8, 1)] {
+            server.state.lessor.write().grant(id, ttl_secs, &Generation::default());
+        }
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], server.clock.now());
+        let pass = move |secs| clock.set(clock.now() + Duration::from_secs(secs), 0);
+        pass(100);
+        (server, pass)
+    }
 
     /// Answers the waiting read with an index.
     fn answer_read(server: &ServerHandle) {
@@ -162,10 +183,7 @@ mod tests {
     /// Regression: a forwarded call blocked the raft thread during a long transaction, which caused an election.
     #[tokio::test]
     async fn calls_wait_for_a_write_without_blocking_their_thread() {
-        let server = isolated_server();
-        server.state.lessor.write().grant(7, 600, &Generation::default());
-        server.leases.leadership(1, true);
-        server.leases.applied(1, &[], Clock::System.now());
+        let (server, pass) = leader_with_leases();
         let mut calls =
             Box::pin(async { tokio::try_join!(renew_leases_here(&server, &[7]), lease_time_left_here(&server, 7, true)) });
         assert!(calls.as_mut().now_or_never().is_none());
@@ -174,9 +192,40 @@ mod tests {
             let _applying = server.state.lessor.write();
             assert!(calls.as_mut().now_or_never().is_none() && server.leases.is_leading());
             assert!(server.leases.waiting.try_write().is_err(), "expiry waits for them");
+            pass(700);
         }
         let (ttls, left) = calls.await.unwrap();
         assert_eq!((ttls, left.unwrap().granted_ttl_secs), (Some(vec![600]), 600));
+        assert_eq!(server.leases.time_left(7, server.clock.now()), Some(Duration::from_secs(600)));
+    }
+
+    #[tokio::test]
+    async fn lease_has_its_full_ttl_after_a_wait_for_an_expired_one() {
+        let (server, pass) = leader_with_leases();
+        let mut renewal = Box::pin(renew_leases_here(&server, &[7, 8]));
+        assert!(renewal.as_mut().now_or_never().is_none());
+        answer_read(&server);
+        assert!(renewal.as_mut().now_or_never().is_none(), "it waits for the revocation");
+        pass(10);
+        server.state.lessor.write().remove(8, &Generation::default());
+        assert!(renewal.as_mut().now_or_never().is_none());
+        answer_read(&server);
+        assert_eq!(renewal.await, Ok(Some(vec![600, 0])));
+        assert_eq!(server.leases.time_left(7, server.clock.now()), Some(Duration::from_secs(600)));
+    }
+
+    #[tokio::test]
+    async fn expiry_is_proposed_although_the_next_check_waits_for_renewals() {
+        let (server, pass) = leader_with_leases();
+        let mut expiry = Box::pin(run_lease_expiry(&server));
+        assert!(expiry.as_mut().now_or_never().is_none());
+        let _renewal = server.leases.waiting.try_read().unwrap();
+        pass(1);
+        answer_read(&server);
+        assert!(expiry.as_mut().now_or_never().is_none());
+        let mut inbox = Inbox::default();
+        server.node.mailbox.take(&mut inbox);
+        assert_eq!(inbox.proposals.len(), 1);
     }
 
     /// Otherwise the next leader would give the lease the remaining time of the checkpoint.
