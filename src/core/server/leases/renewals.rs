@@ -31,7 +31,7 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
     let mut caught_up = false;
     loop {
         let (leases, arrived, own_clock) = (Arc::clone(&server.leases), clock.now(), clock.clone());
-        // A client counts the TTL from the response. So it begins anew after each wait.
+        // A client counts the TTL from the response. So each pass renews all leases again.
         let renew = move |lessor: &Lessor| {
             renewals.iter_mut().for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, arrived, own_clock.now()));
             renewals
