@@ -41,12 +41,14 @@ use crate::{
     security::{audit::Change, users::Caller},
     server::{
         ServerHandle, Unavailable,
-        leases::renewals::{has_many_keys, lease_time_left_here, renew_leases_here},
+        leases::renewals::{has_many_keys, lease_time_left_here, read_lessor, renew_leases_here},
     },
 };
 use quorate_state::{
     apply::{Command, Reply},
     auth::{AuthStore, Author},
+    lease::Lessor,
+    refusal::AuthRefusal,
 };
 
 /// Responses to renewals that are queued for a slow client.
@@ -129,20 +131,8 @@ impl LeaseService {
     /// "Invalid auth token", or "permission denied" for the first lease. "No leader" or "request
     /// timed out" if no leader responds. An unknown lease is no error: its TTL is 0.
     pub async fn keep_alive(&self, credentials: &RequestCredentials, ids: &[i64]) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
-        let mut allowed = ids.len();
-        let check = |auth: &AuthStore, author: &Author| {
-            let lessor = self.server.state.lessor.read();
-            let refused =
-                ids.iter().map(|id| auth.check_lease_write(author, *id, &lessor)).enumerate().find(|(_, may)| may.is_err());
-            match refused {
-                Some((0, refusal)) => return refusal,
-                Some((at, _)) => allowed = at,
-                None => {}
-            }
-            Ok(())
-        };
-        credentials.authorize(&self.server, check).await?;
-        let ids = &ids[..allowed];
+        let caller = credentials.require_user(&self.server).await?;
+        let ids = &ids[..count_permitted(&self.server, &caller.author, ids, AuthStore::check_lease_write).await?];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
         let ttls = self.renew(ids).await?;
@@ -164,15 +154,11 @@ impl LeaseService {
         // The check below compares with this revision of users, not with that in the caller's
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
         let judged_at = self.server.state.auth.revision();
-        let check = |auth: &AuthStore, author: &Author| {
-            if keys {
-                auth.check_lease_read(author, id, &self.server.state.lessor.read())
-            } else {
-                auth.check_authenticated(author)
-            }
-        };
-        let caller = credentials.authorize(&self.server, check).await?;
-        let has_many_keys = keys && has_many_keys(&self.server.state.lessor.read(), id);
+        let caller = credentials.require_user(&self.server).await?;
+        if keys {
+            count_permitted(&self.server, &caller.author, &[id], AuthStore::check_lease_read).await?;
+        }
+        let has_many_keys = keys && read_lessor(&self.server, None, move |lessor| has_many_keys(lessor, id)).await?;
         let _turn = if has_many_keys { Some(admit_long_read(&self.server, credentials).await?) } else { None };
         let here = || lease_time_left_here(&self.server, id, keys);
         let reply = self.ask_leader(here, |leader| self.link.lease_time_to_live(leader, id, keys)).await?;
@@ -263,6 +249,26 @@ impl LeaseService {
             self.server.clock.sleep(LEADER_POLL).await;
         }
     }
+}
+
+/// Returns the number of leases before the first one that fails `check`, or its refusal if that number is 0.
+async fn count_permitted(
+    server: &ServerHandle,
+    author: &Author,
+    ids: &[i64],
+    check: fn(&AuthStore, &Author, i64, &Lessor) -> Result<(), AuthRefusal>,
+) -> Result<usize, Status> {
+    if !server.state.auth.is_enabled() || server.state.auth.read().check_root(author).is_ok() {
+        return Ok(ids.len());
+    }
+    let (auth, author, ids) = (Arc::clone(&server.state.auth), author.clone(), ids.to_vec());
+    let count = move |lessor: &Lessor| {
+        // Others lock in the opposite order. That is safe, because only apply writes the two, and never both at once.
+        let auth = auth.read();
+        check(&auth, &author, ids[0], lessor).map_err(ApiError::from)?;
+        Ok(1 + ids[1..].iter().take_while(|id| check(&auth, &author, **id, lessor).is_ok()).count())
+    };
+    read_lessor(server, None, count).await?
 }
 
 type Renewed = Result<LeaseKeepAliveResponse, Status>;
@@ -367,4 +373,31 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
 #[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
 fn random_lease_id() -> i64 {
     rand::random_range(1..=i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::testing::isolated_server_with_users;
+    use quorate_storage::{backend::Generation, revision::Revision};
+
+    /// Regression: they blocked all connections of their thread until the write had ended.
+    #[tokio::test]
+    async fn permission_checks_wait_for_a_write_without_blocking_their_thread() {
+        let (server, out) = (isolated_server_with_users(), Generation::default());
+        let [root, other] = ["root", "other"].map(|user| Author { user: user.into(), revision: server.state.auth.revision() });
+        let count = |author, ids: &'static [i64]| Box::pin(count_permitted(&server, author, ids, AuthStore::check_lease_write));
+        let mut waiting = count(&other, &[5, 6, 7, 8]);
+        {
+            let mut applying = server.state.lessor.write();
+            assert!(waiting.as_mut().now_or_never().is_none());
+            assert!(matches!(count(&root, &[7]).now_or_never(), Some(Ok(1))));
+            let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
+            assert_eq!(server.state.refusal_without_user(&Author::default(), &revoke), Some(AuthRefusal::UserEmpty.into()));
+            applying.grant(7, 60, &out);
+            applying.attach(7, &"key".into(), Revision::new(2, 0), &out);
+        }
+        assert_eq!(waiting.await.unwrap(), 2);
+        assert_eq!(count(&other, &[7, 8]).await.unwrap_err().code(), tonic::Code::PermissionDenied);
+    }
 }

@@ -13,13 +13,30 @@ use super::{
     metrics::Metrics,
 };
 use crate::{clock::Clock, peer::NoPeers};
-use quorate_state::apply::SharedState;
-use quorate_storage::backend::Backend;
+use quorate_proto::etcdserverpb::{AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
+use quorate_state::{
+    apply::SharedState,
+    auth::{AuthCommand, Author},
+};
+use quorate_storage::backend::{Backend, Generation};
 use quorate_testing::MemoryStore;
 
 /// Returns a member that believes it leads and whose proposals are lost.
 pub(crate) fn isolated_server() -> ServerHandle {
     isolated_server_with_timeout(Duration::from_millis(20))
+}
+
+/// Returns such a member with authentication, whose only user is root.
+pub(crate) fn isolated_server_with_users() -> ServerHandle {
+    let server = isolated_server();
+    for command in [
+        AuthCommand::UserAdd(AuthUserAddRequest { name: "root".into(), ..AuthUserAddRequest::default() }),
+        AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }),
+        AuthCommand::Enable(AuthEnableRequest {}),
+    ] {
+        server.state.auth.apply(&command, &Author::default(), 1, false, &Generation::default()).unwrap();
+    }
+    server
 }
 
 /// Returns such a member with this request timeout.

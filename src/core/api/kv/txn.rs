@@ -201,24 +201,15 @@ fn reads_ranges(request: &TxnRequest) -> bool {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use quorate_proto::etcdserverpb::{AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
 
     use super::*;
-    use crate::server::testing::isolated_server;
-    use quorate_state::auth::{AuthCommand, Author};
-    use quorate_storage::backend::Generation;
+    use crate::server::testing::isolated_server_with_users;
+    use quorate_state::auth::Author;
 
     /// Regression: with users, it blocked all connections of its thread until the write had ended.
     #[tokio::test]
     async fn serializable_transaction_does_not_wait_for_a_write() {
-        let server = isolated_server();
-        for command in [
-            AuthCommand::UserAdd(AuthUserAddRequest { name: "root".into(), ..AuthUserAddRequest::default() }),
-            AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }),
-            AuthCommand::Enable(AuthEnableRequest {}),
-        ] {
-            server.state.auth.apply(&command, &Author::default(), 1, false, &Generation::default()).unwrap();
-        }
+        let server = isolated_server_with_users();
         let root = Author { user: "root".into(), revision: server.state.auth.revision() };
         let _applying = server.state.lessor.write();
         let read = txn(server.clone(), RequestCredentials::default().verified_as(root), TxnRequest::default());

@@ -33,7 +33,8 @@ pub(crate) async fn renew_leases_here(server: &ServerHandle, ids: &[i64]) -> Res
         let (leases, arrived, own_clock) = (Arc::clone(&server.leases), clock.now(), clock.clone());
         // A client counts the TTL from the response. So each pass renews all leases again.
         let renew = move |lessor: &Lessor| {
-            renewals.iter_mut().for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, arrived, own_clock.now()));
+            let now = own_clock.now();
+            renewals.iter_mut().for_each(|(id, renewal)| *renewal = leases.renew(lessor, *id, arrived, now));
             renewals
         };
         renewals = read_lessor(server, None, renew).await?;
@@ -101,7 +102,7 @@ async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> 
 
 /// Reads the leases, and perhaps all keys of the lease `listed`. The caller may be the raft thread, and
 /// a large write locks the leases for seconds. So a read that takes long uses a blocking thread.
-pub(super) async fn read_lessor<T: Send + 'static>(
+pub(crate) async fn read_lessor<T: Send + 'static>(
     server: &ServerHandle,
     listed: Option<i64>,
     read: impl FnOnce(&Lessor) -> T + Send + 'static,

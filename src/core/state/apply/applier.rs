@@ -178,11 +178,11 @@ impl Applier {
                 Ok(())
             }
             Command::Txn(txn) if self.state.auth.is_enabled() && self.state.is_etcd_mode() => {
-                self.state.check_command_permission(author, command)?;
+                self.state.check_command_permission(author, command, &self.state.lessor)?;
                 let orders_ends = !self.is_etcd_mode_before("3.7");
                 Ok(self.state.auth.read().check_reversed_ranges(author, txn, orders_ends)?)
             }
-            _ => self.state.check_command_permission(author, command),
+            _ => self.state.check_command_permission(author, command, &self.state.lessor),
         }
     }
 

@@ -35,16 +35,21 @@ impl SharedState {
     /// Checks whether the author may change keys, revoke a lease, set a prefix quota or end etcd mode.
     /// Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`]. Source:
     /// etcd 3.7, `server/etcdserver/apply/auth.go`.
-    pub(crate) fn check_command_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
+    pub(crate) fn check_command_permission(
+        &self,
+        author: &Author,
+        command: &Command,
+        lessor: &RwLock<Lessor>,
+    ) -> Result<(), Refusal> {
         if !self.auth.is_enabled() {
             return Ok(());
         }
         let auth = self.auth.read();
         match command {
-            Command::Put(put) => auth.check_put(author, put, &self.lessor.read())?,
+            Command::Put(put) => auth.check_put(author, put, &lessor.read())?,
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
-            Command::Txn(txn) => auth.check_txn(author, txn, &self.lessor.read())?,
-            Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &self.lessor.read())?,
+            Command::Txn(txn) => auth.check_txn(author, txn, &lessor.read())?,
+            Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &lessor.read())?,
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
@@ -61,7 +66,8 @@ impl SharedState {
         match command {
             Command::Auth(change) if change.is_about_tokens() => None,
             Command::Auth(_) => self.auth.read().check_root(author).err().map(Refusal::from),
-            _ => self.check_command_permission(author, command).err(),
+            // No lease changes this refusal, and a long write may hold the lock of the real ones.
+            _ => self.check_command_permission(author, command, &RwLock::default()).err(),
         }
     }
 
