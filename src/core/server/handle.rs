@@ -15,7 +15,7 @@ use scopeguard::ScopeGuard;
 use super::{
     admission::{
         response_budget::ResponseBudget,
-        write_admission::{WriteAdmission, WritePermit, WriteQueue, cost_of},
+        write_admission::{WriteAdmission, WriteCost, WritePermit, WriteQueue, cost_of},
     },
     apply::apply_progress::ApplyProgress,
     consensus::{
@@ -161,7 +161,7 @@ impl ServerHandle {
         if self.state.forges_record(&command) {
             return Ok(Err(Refusal::ReservedKey));
         }
-        let permit = self.admit_write(&command, queue).await.inspect_err(|_| self.metrics.writes_refused.inc())?;
+        let cost = cost_of(&command, &self.state.store);
         let (mut author, mut nested) = (author.clone(), None);
         if self.state.is_etcd_mode() {
             if let Command::MemberUpdate(update) = command {
@@ -173,8 +173,12 @@ impl ServerHandle {
                 Err(refusal) => return Ok(Err(refusal)),
             }
         }
+        // A write waits in its encoded form. A decoded transaction may take many times as much memory.
+        let encode = Proposal::prepare(author, &command);
+        drop(command);
+        let permit = self.admit_write(cost, queue).await.inspect_err(|_| self.metrics.writes_refused.inc())?;
         let queue = |id| {
-            let data = Proposal { id, author, command }.encode();
+            let data = encode(id);
             self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
@@ -202,12 +206,12 @@ impl ServerHandle {
         self.outcome_of(None, queue).await
     }
 
-    /// Waits until there is capacity for a command. Commands with priority need no permit.
-    async fn admit_write(&self, command: &Command, queue: Option<&WriteQueue>) -> Result<Option<WritePermit>, Unavailable> {
+    /// Waits until there is capacity for a command. Commands with priority have no cost, and need no permit.
+    async fn admit_write(&self, cost: Option<WriteCost>, queue: Option<&WriteQueue>) -> Result<Option<WritePermit>, Unavailable> {
         if self.node.status().committed.saturating_sub(self.progress.index()) > limits::APPLY_BACKLOG_MAX {
             return Err(Unavailable::TooManyRequests);
         }
-        let Some(cost) = cost_of(command, &self.state.store) else { return Ok(None) };
+        let Some(cost) = cost else { return Ok(None) };
         self.write_admission.admit(cost, queue, &self.clock, self.limits.request_timeout).await.map(Some)
     }
 
@@ -248,7 +252,7 @@ impl ServerHandle {
     /// [`Unavailable::TooLarge`], which takes precedence, and those of [`Self::linearizable`].
     async fn refuse_unauthenticated(&self, author: &Author, command: &Command) -> Result<Option<Refusal>, Unavailable> {
         let Some(refusal) = self.state.refusal_without_user(author, command) else { return Ok(None) };
-        self.check_size(&Proposal { id: u64::MAX, author: Author::default(), command: command.clone() }.encode())?;
+        self.check_size(&Proposal::prepare(Author::default(), command)(u64::MAX))?;
         self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
     }

@@ -5,7 +5,7 @@
 //! generated type has forty optional fields, so commands are encoded and decoded here field by
 //! field.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use prost::{
     DecodeError, Message,
     encoding::{
@@ -318,18 +318,27 @@ fn auth_body(command: &AuthCommand) -> &dyn Body {
 impl Proposal {
     /// Encodes a proposal for the log, in one allocation.
     pub fn encode(&self) -> Bytes {
-        let header = RequestHeader { id: self.id, username: self.author.user.clone(), auth_revision: self.author.revision };
-        let header_len = Message::encoded_len(&header);
-        let (tag, body_len) = (self.command.tag(), self.command.body_len());
+        Self::prepare(self.author.clone(), &self.command)(self.id)
+    }
+
+    /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the command.
+    pub fn prepare(author: Author, command: &Command) -> impl FnOnce(u64) -> Bytes + use<> {
         let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
-        let mut out = Vec::with_capacity(framed(TAG_HEADER, header_len) + framed(tag, body_len));
-        encode_key(TAG_HEADER, WireType::LengthDelimited, &mut out);
-        encode_varint(header_len as u64, &mut out);
-        header.encode_raw(&mut out);
-        encode_key(tag, WireType::LengthDelimited, &mut out);
+        let mut header = RequestHeader { id: u64::MAX, username: author.user, auth_revision: author.revision };
+        let (header_max, body_len) = (framed(TAG_HEADER, Message::encoded_len(&header)), command.body_len());
+        let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
+        out.resize(header_max, 0);
+        encode_key(command.tag(), WireType::LengthDelimited, &mut out);
         encode_varint(body_len as u64, &mut out);
-        self.command.body().encode_to(&mut out);
-        out.into()
+        command.body().encode_to(&mut out);
+        move |id| {
+            header.id = id;
+            let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
+            prost::encoding::message::encode(TAG_HEADER, &header, &mut &mut out[unused..header_max]);
+            let mut out = Bytes::from(out);
+            out.advance(unused);
+            out
+        }
     }
 
     /// Returns the id of an encoded proposal without decoding the rest. `None` if the bytes do not
@@ -402,6 +411,17 @@ mod tests {
         assert_eq!(theirs.put.unwrap(), put);
         assert_eq!(Proposal::id_of(&bytes), Some(u64::MAX));
         assert_eq!(Proposal::decode(bytes).unwrap(), proposal);
+    }
+
+    #[test]
+    fn headers_of_any_length_leave_no_gap() {
+        for id in (0..64).map(|bit| 1 << bit).chain([0]) {
+            for name_bytes in 0..130 {
+                let author = Author { user: "u".repeat(name_bytes), revision: 7 };
+                let proposal = Proposal { id, author, command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }) };
+                assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
+            }
+        }
     }
 
     #[test]
