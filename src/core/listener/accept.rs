@@ -259,6 +259,7 @@ async fn handle_requests<G, GB, H>(
             }
         }
         Some(calls) => {
+            io.usage = Some(Arc::clone(&info.usage));
             let last_read = Arc::clone(&io.last_read);
             // This does not wait for the client, because its preface has been read.
             let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else { return };

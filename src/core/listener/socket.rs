@@ -18,8 +18,11 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-use super::authority::{AnyAuthority, PREFACE};
-use crate::clock;
+use super::{
+    authority::{AnyAuthority, PREFACE},
+    connections::ConnectionUsage,
+};
+use crate::clock::{self, Clock};
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -31,6 +34,11 @@ const FIRST_BUFFER_BYTES: usize = 4 * 1024;
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
+/// A connection that floods the member with writes waits this long after it has read all that had arrived.
+/// Its requests then share system calls, and so do its responses.
+const FLOOD_PAUSE: Duration = Duration::from_millis(25);
+/// It does not pause for this time after a large write, because each flow-control window would need a pause.
+const TRANSFER_TIME: Duration = Duration::from_secs(1);
 
 /// The version of HTTP that a client speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +60,10 @@ pub struct ClientStream<IO> {
     output: Option<Output>,
     /// When the client last sent something.
     pub(super) last_read: Arc<Mutex<Instant>>,
+    /// Tells whether the connection is flooded with writes.
+    pub(super) usage: Option<Arc<ConnectionUsage>>,
+    pause: Option<Pin<Box<Sleep>>>,
+    transfer_end: Option<Instant>,
 }
 
 /// Frames that are not written yet.
@@ -165,7 +177,17 @@ impl<IO> ClientStream<IO> {
 
     fn new(io: IO, protocol: Protocol, first_bytes: &[u8]) -> Self {
         let (output, last_read) = ((protocol == Protocol::Http2).then(Output::default), Arc::new(Mutex::new(clock::now())));
-        Self { io, input: AnyAuthority::new(first_bytes), reads: 0, half_close: None, output, last_read }
+        Self {
+            io,
+            input: AnyAuthority::new(first_bytes),
+            reads: 0,
+            half_close: None,
+            output,
+            last_read,
+            usage: None,
+            pause: None,
+            transfer_end: None,
+        }
     }
 
     pub(super) fn get_ref(&self) -> &IO {
@@ -191,6 +213,10 @@ impl<IO> ClientStream<IO> {
 impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
+        if let Some(pause) = &mut this.pause {
+            ready!(pause.as_mut().poll(cx));
+            this.pause = None;
+        }
         // If the client does not take all, the connection is woken when it takes more.
         if let Some(Poll::Ready(written)) = this.output.as_mut().map(|output| output.poll_write(&mut this.io, cx)) {
             written?;
@@ -199,6 +225,12 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         let before = buffer.remaining();
         let read = this.input.poll_read(&mut this.io, cx, buffer);
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
+        if read.is_pending()
+            && this.usage.as_ref().is_some_and(|usage| usage.writes().is_flooded(&Clock::System))
+            && this.transfer_end < Some(clock::now())
+        {
+            this.pause = Some(Box::pin(sleep(FLOOD_PAUSE)));
+        }
         ready!(read)?;
         *this.last_read.lock() = clock::now();
         if let Some(half_close) = &mut this.half_close
@@ -222,10 +254,12 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
         if let Some(half_close) = &mut this.half_close {
             half_close.has_unflushed = true;
         }
-        match &mut this.output {
-            Some(output) => output.poll_add(&mut this.io, cx, data),
-            None => Pin::new(&mut this.io).poll_write_vectored(cx, data),
+        let Some(output) = &mut this.output else { return Pin::new(&mut this.io).poll_write_vectored(cx, data) };
+        let length = ready!(output.poll_add(&mut this.io, cx, data))?;
+        if length.max(output.bytes.len()) >= JOINED_BYTES_MAX / 4 {
+            (this.pause, this.transfer_end) = (None, Some(clock::now() + TRANSFER_TIME));
         }
+        Poll::Ready(Ok(length))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -259,9 +293,12 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 mod tests {
     use std::task::Waker;
 
+    use futures_util::FutureExt;
     use tokio::io::{AsyncWriteExt, join, repeat, sink};
 
     use super::*;
+    use crate::{listener::connections::Connections, server::ResponseBudget};
+    use quorate_testing::SimulatedClock;
 
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {
@@ -290,6 +327,27 @@ mod tests {
         let (mut client, server) = tokio::io::duplex(64);
         client.write_all(b"G").await.unwrap();
         assert_eq!(ClientStream::open(server).await.unwrap().0, Protocol::Http1);
+    }
+
+    #[tokio::test]
+    async fn flooded_connection_pauses_unless_it_sends_much() {
+        let ((mut client, server), (usage, _close)) =
+            (tokio::io::duplex(1 << 20), Connections::new(ResponseBudget::new(1000), 0).add());
+        let mut stream = ClientStream { usage: Some(Arc::clone(&usage)), ..ClientStream::outgoing(server) };
+        for (refused, bytes, pauses) in [(1, 1, false), (20, 1, true), (0, 1, false), (20, 20_000, false)] {
+            // Refusals that begin an hour from now stay recent, however slowly this test runs.
+            let clock = Clock::Custom(Arc::new(SimulatedClock::new(clock::now(), clock::unix_millis() + 3_600_000)));
+            let mut refusals: Vec<_> = (0..refused).map(|_| Box::pin(usage.writes().delay_refusal(&clock))).collect();
+            assert!(refusals.iter_mut().all(|refusal| refusal.now_or_never().is_none()));
+            assert!(stream.read_u8().now_or_never().is_none());
+            client.write_u8(7).await.unwrap();
+            stream.write_all(&vec![8; bytes]).await.unwrap();
+            assert_eq!(stream.read_u8().now_or_never().is_none(), pauses);
+            if pauses {
+                assert_eq!(stream.read_u8().await.unwrap(), 7);
+            }
+            assert_eq!(client.read_u8().await.unwrap(), 8);
+        }
     }
 
     /// Regression: a client that opened 240,000 watches at once delayed all other clients by

@@ -14,7 +14,7 @@
 //!   because clients would send it again at once, and the refusals would use up the CPU.
 //! - After a refusal, the queue of that connection is limited to the number of its writes that were
 //!   admitted in half that time. Further puts and transactions are refused without being decoded,
-//!   after a wait of 1 to 4 s.
+//!   after a wait of 1 to 4 s. While many of them wait, the listener reads that connection in batches.
 //!
 //! The part that a write takes is an estimate of the work that it causes on every member
 //! ([`cost_of`]). A small request can cause much work: it may compare a million keys, or write a
@@ -24,7 +24,7 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -50,6 +50,11 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// A refusal waits this much longer for each other one of its connection, but ends before etcdctl's timeout of 5 s.
 const DELAY_PER_REFUSAL: Duration = Duration::from_millis(5);
 const REFUSAL_DELAY_MAX: Duration = Duration::from_secs(4);
+/// Refusals end together, at multiples of this time, so that each does not wake its thread.
+const REFUSAL_STEP_MILLIS: u64 = 100;
+/// A connection with this many waiting refusals is flooded, until none has begun for this time.
+const FLOOD_REFUSALS: usize = 16;
+const FLOOD_MILLIS: u64 = 250;
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
@@ -86,6 +91,8 @@ pub struct WriteQueue {
     useful_length: AtomicUsize,
     /// The writes in [`Self::delay_refusal`].
     refused: AtomicUsize,
+    /// When the last of them began, in milliseconds since 1970.
+    last_refusal: AtomicU64,
 }
 
 impl WriteQueue {
@@ -94,12 +101,19 @@ impl WriteQueue {
         (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
     }
 
+    /// Whether the client goes on sending writes that must be refused.
+    pub(crate) fn is_flooded(&self, clock: &Clock) -> bool {
+        self.refused.load(Relaxed) >= FLOOD_REFUSALS && clock.unix_millis() < self.last_refusal.load(Relaxed) + FLOOD_MILLIS
+    }
+
     /// Waits before a write is refused without being decoded. The more of them wait, the longer. A
     /// client has a limited number of calls in progress, so fewer arrive.
     pub(crate) async fn delay_refusal(&self, clock: &Clock) {
         let others = self.refused.fetch_add(1, Relaxed) as u32;
         scopeguard::defer! { self.refused.fetch_sub(1, Relaxed); }
-        clock.sleep(REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others)).await;
+        let (now, delay) = (clock.unix_millis(), REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others));
+        self.last_refusal.store(now, Relaxed);
+        clock.sleep(Duration::from_millis((now + delay.as_millis() as u64).next_multiple_of(REFUSAL_STEP_MILLIS) - now)).await;
     }
 }
 
@@ -312,6 +326,19 @@ mod tests {
     }
 
     #[test]
+    fn flood_ends_before_its_refusals_which_end_together() {
+        let start = now();
+        let time = Arc::new(SimulatedClock::new(start, 0));
+        let (queue, clock) = (WriteQueue::default(), Clock::Custom(time.clone()));
+        let mut refusals: Vec<_> = (0..FLOOD_REFUSALS).map(|_| Box::pin(queue.delay_refusal(&clock).fuse())).collect();
+        let steps = [10, 300, 1099, 1100].map(|millis| {
+            time.set(start + Duration::from_millis(millis), millis);
+            (refusals.iter_mut().filter_map(FutureExt::now_or_never).count(), queue.is_flooded(&clock))
+        });
+        assert_eq!(steps, [(0, true), (0, false), (0, false), (FLOOD_REFUSALS, false)]);
+    }
+
+    #[test]
     fn short_waits_raise_the_limit_of_a_queue() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
@@ -327,6 +354,16 @@ mod tests {
             admission.local.useful_length.load(Relaxed)
         });
         assert_eq!(limits, [USEFUL_LENGTH_MIN + 1, USEFUL_LENGTH_MIN]);
+    }
+
+    /// Regression: [`WAITING_KIB_MAX`] counted encoded bytes, but the decoded requests stayed in memory.
+    #[tokio::test]
+    async fn waiting_write_does_not_keep_its_request() {
+        let (server, key) = (isolated_server(), Bytes::from(vec![7]));
+        let _full = server.write_admission.admit(ALL, None, &server.clock, TIMEOUT).await.unwrap();
+        let mut write = pin!(server.propose(Command::Put(PutRequest { key: key.clone(), ..Default::default() })));
+        assert!(write.as_mut().now_or_never().is_none());
+        assert_eq!((server.write_admission.waiting(), key.is_unique()), (1, true));
     }
 
     #[test]
