@@ -37,7 +37,7 @@ const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
 /// A connection that floods the member with writes waits this long after it has read all that had arrived.
 /// Its requests then share system calls, and so do its responses.
 const FLOOD_PAUSE: Duration = Duration::from_millis(25);
-/// It does not pause for this time after a large write, because each flow-control window would need a pause.
+/// It does not pause for this time after it has sent 16 KiB at once. Each flow-control window would need a pause.
 const TRANSFER_TIME: Duration = Duration::from_secs(1);
 
 /// The version of HTTP that a client speaks.
@@ -257,7 +257,11 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
         let Some(output) = &mut this.output else { return Pin::new(&mut this.io).poll_write_vectored(cx, data) };
         let length = ready!(output.poll_add(&mut this.io, cx, data))?;
         if length.max(output.bytes.len()) >= JOINED_BYTES_MAX / 4 {
-            (this.pause, this.transfer_end) = (None, Some(clock::now() + TRANSFER_TIME));
+            this.transfer_end = Some(clock::now() + TRANSFER_TIME);
+            // Requests may have arrived during the pause.
+            if this.pause.take().is_some() {
+                cx.waker().wake_by_ref();
+            }
         }
         Poll::Ready(Ok(length))
     }
@@ -334,8 +338,9 @@ mod tests {
         let ((mut client, server), (usage, _close)) =
             (tokio::io::duplex(1 << 20), Connections::new(ResponseBudget::new(1000), 0).add());
         let mut stream = ClientStream { usage: Some(Arc::clone(&usage)), ..ClientStream::outgoing(server) };
-        for (refused, bytes, pauses) in [(1, 1, false), (20, 1, true), (0, 1, false), (20, 20_000, false)] {
-            // Refusals that begin an hour from now stay recent, however slowly this test runs.
+        for (refused, bytes, pauses) in [(1, 1, false), (20, 1, true), (0, 1, false), (20, 20_000, false), (20, 1, false)] {
+            // Times an hour from now do not pass, however slowly this test runs.
+            stream.transfer_end = stream.transfer_end.map(|end| end + Duration::from_secs(3600));
             let clock = Clock::Custom(Arc::new(SimulatedClock::new(clock::now(), clock::unix_millis() + 3_600_000)));
             let mut refusals: Vec<_> = (0..refused).map(|_| Box::pin(usage.writes().delay_refusal(&clock))).collect();
             assert!(refusals.iter_mut().all(|refusal| refusal.now_or_never().is_none()));
@@ -344,6 +349,7 @@ mod tests {
             stream.write_all(&vec![8; bytes]).await.unwrap();
             assert_eq!(stream.read_u8().now_or_never().is_none(), pauses);
             if pauses {
+                assert!(client.read_u8().now_or_never().is_none());
                 assert_eq!(stream.read_u8().await.unwrap(), 7);
             }
             assert_eq!(client.read_u8().await.unwrap(), 8);
