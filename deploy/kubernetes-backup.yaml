@@ -32,6 +32,9 @@ spec:
             - --metrics-addr=:2382
           ports:
             - {name: metrics, containerPort: 2382}
+          # During an update, the old process continues until the new one has saved a snapshot.
+          readinessProbe:
+            httpGet: {path: /health, port: metrics}
           resources:
             requests: {cpu: 100m, memory: 128Mi}
             limits: {memory: 512Mi}

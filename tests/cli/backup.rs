@@ -1,5 +1,9 @@
 //! `quorate backup` with a local folder. `tests/external/backup.rs` uses S3 servers and etcd.
 
+mod histories;
+mod kubernetes;
+mod new_cluster;
+
 use std::{collections::BTreeMap, fs, io::Write, os::unix::fs::MetadataExt, path::Path, process::Stdio};
 
 use quorate_proto::{
@@ -106,7 +110,7 @@ async fn leases_users_and_compactions_are_restored() {
     process.stop(&backup).await;
 
     for (args, expected, password) in [(&[][..], after, "new"), (&["--at", &before.1], before.0, auth::PASSWORD)] {
-        restore_member(&backup, &mut cluster.members[0], args).await;
+        restore_member(&backup, &mut cluster.members[0], &[args, &["--keep-revision"]].concat()).await;
         assert_eq!(facts(&cluster.endpoints()[0]).await, expected);
         let login = AuthenticateRequest { name: "alice".into(), password: password.into() };
         cluster.clients().await.auth.authenticate(login).await.unwrap();
@@ -206,7 +210,7 @@ async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
     assert_eq!((&gap["first_revision"], &gap["last_revision"]), (&(lost - 1).into(), &(lost + 2).into()));
     let error = backup.hash(&[&format!("--rev={lost}")]).await.unwrap_err();
     assert!(error.contains(&format!("nearest moment that can be restored is revision {}", lost - 1)), "{error}");
-    assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 0).await);
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
 }
 
 #[tokio::test]
@@ -221,7 +225,7 @@ async fn restored_cluster_begins_another_history() {
 
     // The cluster has the same ids and the same last event, and passes the backup's revision unseen.
     process.signal(Signal::STOP);
-    restore_member(&backup, &mut cluster.members[0], &["--rev=2"]).await;
+    restore_member(&backup, &mut cluster.members[0], &["--rev=2", "--keep-revision"]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "b", "new").await;
     put(&mut clients, "c", "same").await;
@@ -231,7 +235,7 @@ async fn restored_cluster_begins_another_history() {
     put(&mut clients, "d", "1").await;
     process.stop(&backup).await;
 
-    assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 5).await);
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 5).await);
     assert!(backup.hash(&["--rev=4"]).await.unwrap_err().contains("choose one with --history"));
     let rows = backup.list().await;
     for (row, expected) in [(&rows[0], old), (&rows[2], hash(&mut clients, 4).await)] {
@@ -291,6 +295,8 @@ async fn damage_is_named_with_the_nearest_moment() {
 async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
     let (cluster, backup) = (Cluster::single().await, Backup::local());
     let (mut clients, flags) = (cluster.clients().await, ["--keep=2s", "--snapshot-every=1s"]);
+    // A new process can continue a history only if that has an event.
+    put(&mut clients, "k", "first").await;
     let mut processes = [(); 2].map(|()| backup.start(&cluster.endpoints(), &flags));
     processes[0].logs("saved a snapshot").await;
     fs::write(Path::new(&backup.url).join("notes.txt"), "not ours").unwrap();
@@ -369,7 +375,11 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
     put_all(&clients, ["other", "app/new", "app/101"].map(|key| (key.into(), "new".into()))).await;
     compact_all(&mut clients).await;
     let undo = |more: &[&str]| {
-        backup.command(&cluster.endpoints(), "restore", &[&[&moment, "--prefix=app/", "--into-cluster"], more].concat())
+        backup.command(
+            &cluster.endpoints(),
+            "restore",
+            &[&[&moment, "--prefix=app/", "--into-cluster", "--show-values"], more].concat(),
+        )
     };
 
     let before = hash(&mut clients, 0).await;
@@ -421,6 +431,16 @@ async fn mistakes_are_refused_before_any_work() {
         ("run", &["--keep=0s"], "at least 1s"),
         ("restore", &["--at=yesterday"], "expected a time"),
         ("restore", &["--prefix=a"], "--into-cluster"),
+        ("restore", &["--into-cluster"], "--kubernetes-namespace"),
+        ("restore", &["--dry-run"], "--kubernetes-namespace"),
+        ("restore", &["--kubernetes-namespace=a/b"], "lower-case letters"),
+        ("restore", &["--kubernetes-namespace=a", "--data-dir=new"], "cannot be used with"),
+        ("restore", &["--kubernetes-namespace=a", "--into-cluster", "--prefix=a"], "cannot be used with"),
+        ("restore", &["--kubernetes-prefix=a"], "--kubernetes-namespace"),
+        ("restore", &["--snapshot-file=new", "--keep-revision"], "cannot be used with"),
+        ("restore", &["--history=last"], "hexadecimal id"),
+        ("verify", &["--max-age=0s"], "at least 1s"),
+        ("remove", &["--yes"], "--history"),
         ("restore", &["--bump-revision=5"], "must be given together"),
         ("restore", &["--snapshot-file=."], "exists"),
         ("restore", &["--snapshot-file=none/file"], "no local folder"),

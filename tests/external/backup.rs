@@ -1,13 +1,15 @@
-//! `quorate backup` with real S3 servers, real etcd and the command `age`.
+//! `quorate backup` with real object stores, real etcd and the command `age`.
 //!
 //! SeaweedFS 4.18 behaves much like S3. `rclone serve s3` 1.73.3 ignores conditional puts, ranges and
 //! `start-after`, lists by time, and shows half-written objects.
 
+mod kubernetes;
+mod servers;
+mod stories;
+
 use std::{
     collections::BTreeMap,
     fs,
-    path::PathBuf,
-    process::Stdio,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
@@ -18,15 +20,15 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IteratorRandom};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
-    process::{Child, Command},
+    process::Command,
     time::{sleep, timeout},
 };
 
 use crate::{
     common::{
         Clients, Cluster, ServerCommand, auth,
-        backup::{Backup, objects},
-        command, free_ports, header_revision, http,
+        backup::{Backup, QUICK_PRUNES, objects},
+        command, header_revision, http,
         migration::{facts, text, write_randomly},
         put, retry,
         storage::{put_op, txn},
@@ -34,76 +36,7 @@ use crate::{
     },
     programs::{self, ETCD_RELEASES},
 };
-
-/// An S3 server on loopback with the bucket `bucket`.
-struct S3 {
-    command: Command,
-    child: Option<Child>,
-    port: u16,
-    dir: tempfile::TempDir,
-}
-
-impl S3 {
-    async fn rclone() -> Self {
-        let (port, mut command) = (free_ports(1)[0], Command::new(programs::rclone().await));
-        command.args(["serve", "s3", ".", "--auth-key", "test,testtest", "--etag-hash=", "--addr", &format!("127.0.0.1:{port}")]);
-        Self::start(command, port).await
-    }
-
-    async fn seaweed() -> Self {
-        let names = ["s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc"];
-        let names = [&names[..], &["filer.port", "filer.port.grpc", "admin.port", "admin.port.grpc"]].concat();
-        let (ports, mut command) = (free_ports(names.len()), Command::new(programs::seaweed().await));
-        command.args([
-            "mini",
-            "-dir=.",
-            "-ip=127.0.0.1",
-            "-ip.bind=127.0.0.1",
-            "-admin.ui=false",
-            "-webdav=false",
-            "-s3.port.iceberg=0",
-        ]);
-        command.args(names.iter().zip(&ports).map(|(name, port)| format!("-{name}={port}")));
-        command.env("AWS_ACCESS_KEY_ID", "test").env("AWS_SECRET_ACCESS_KEY", "testtest");
-        let server = Self::start(command, ports[0]).await;
-        // A put creates the bucket, as soon as the server has all its parts.
-        let cluster = Cluster::single().await;
-        wait_until("SeaweedFS stores objects", async || {
-            let mut save = command::quorate(&cluster.endpoints(), &["snapshot", "save", "s3://bucket/first.db"]);
-            command::output(save.envs(server.backup().env)).await.status.success()
-        })
-        .await;
-        server
-    }
-
-    async fn start(mut command: Command, port: u16) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        fs::create_dir(dir.path().join("bucket")).unwrap();
-        command.current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-        let mut server = Self { command, child: None, port, dir };
-        server.restart().await;
-        server
-    }
-
-    async fn restart(&mut self) {
-        self.child = Some(self.command.spawn().unwrap());
-        wait_until("the store listens", async || TcpStream::connect(("127.0.0.1", self.port)).await.is_ok()).await;
-    }
-
-    fn backup(&self) -> Backup {
-        let mut backup = Backup::local();
-        backup.url = format!("s3://bucket/{}", backup.path("").file_name().unwrap().to_str().unwrap().trim_start_matches('.'));
-        let env = [("AWS_ACCESS_KEY_ID", "test"), ("AWS_SECRET_ACCESS_KEY", "testtest"), ("AWS_ALLOW_HTTP", "true")];
-        backup.env = env.map(|(name, value)| (name, value.to_owned())).into();
-        backup.env.insert("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", self.port));
-        backup
-    }
-
-    /// The folder in which rclone keeps the objects.
-    fn folder(&self, backup: &Backup) -> PathBuf {
-        self.dir.path().join(backup.url.trim_start_matches("s3://"))
-    }
-}
+use servers::ObjectServer;
 
 async fn etcd(release: &str) -> ServerCommand {
     ServerCommand::from_line(text(&programs::etcd_release(release).await.join("etcd")))
@@ -143,7 +76,7 @@ async fn revision(endpoint: &str) -> i64 {
 }
 
 /// Kills members, the backup and the store under load. Then it restores 100 revisions.
-async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut store: S3, kills_store: bool) {
+async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut store: ObjectServer, kills_store: bool) {
     let (mut cluster, backup) = (Cluster::start_with(&server, 3, &[]).await, store.backup().encrypted());
     let (endpoints, stop, flags) = (cluster.endpoints(), AtomicBool::new(false), ["--snapshot-after=1MB"]);
     let mut clients = cluster.clients().await;
@@ -157,7 +90,7 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
             member.kill();
             match round {
                 1 | 4 => std::mem::replace(&mut process, backup.follow(&endpoints, &flags).await).kill().await,
-                2 if kills_store => store.child.take().unwrap().kill().await.unwrap(),
+                2 if kills_store => store.kill().await,
                 3 if kills_store => {
                     process.logs("an upload has failed").await;
                     store.restart().await;
@@ -182,7 +115,7 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
     clients.kv.compact(CompactionRequest { revision: last - 50, physical: true }).await.unwrap();
     let newest = (put(&mut clients, "last", "2").await, clients.hash_kv(0).await.unwrap().hash);
     let log = process.stop(&backup).await;
-    // After a slow hash, a process makes a long pause. A new one asks at once.
+    // A new process saves a snapshot, whose hash checks the changes before it.
     let process = backup.follow(&endpoints, &flags).await;
     wait_until("the last hash is recorded", async || {
         backup.run("verify", &[]).await.unwrap().contains(&format!("up to revision {}", newest.0))
@@ -199,18 +132,45 @@ async fn restores_have_the_hashes_of_the_cluster(server: ServerCommand, mut stor
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quorate_is_restored_from_seaweed() {
-    restores_have_the_hashes_of_the_cluster(ServerCommand::under_test(), S3::seaweed().await, false).await;
+    restores_have_the_hashes_of_the_cluster(ServerCommand::under_test(), ObjectServer::seaweed().await, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quorate_is_restored_from_rclone() {
-    restores_have_the_hashes_of_the_cluster(ServerCommand::under_test(), S3::rclone().await, true).await;
+    restores_have_the_hashes_of_the_cluster(ServerCommand::under_test(), ObjectServer::rclone().await, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn quorate_is_restored_from_azurite() {
+    let store = ObjectServer::azurite().await;
+    large_backup_is_pruned_and_restored(&store).await;
+    restores_have_the_hashes_of_the_cluster(ServerCommand::under_test(), store, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn quorate_is_restored_through_the_client_for_google() {
+    large_backup_is_pruned_and_restored(&ObjectServer::rclone_as_google().await).await;
+}
+
+/// Uses the requests that a small backup does not need: uploads in parts, and deletes.
+async fn large_backup_is_pruned_and_restored(store: &ObjectServer) {
+    let cluster = Cluster::single().await;
+    let backup = store.backup();
+    let mut clients = cluster.clients().await;
+    for i in 0..10 {
+        put(&mut clients, format!("k{i}"), vec![i; 1_000_000]).await;
+    }
+    let mut process = backup.follow(&cluster.endpoints(), QUICK_PRUNES).await;
+    process.logs("old objects").await;
+    process.stop(&backup).await;
+    backup.run("verify", &[]).await.unwrap();
+    assert_eq!(backup.hash(&[]).await.unwrap().hash, clients.hash_kv(0).await.unwrap().hash);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_etcd_release_is_restored() {
     for (i, release) in ETCD_RELEASES.into_iter().enumerate() {
-        let store = if i == 1 { S3::seaweed().await } else { S3::rclone().await };
+        let store = if i == 1 { ObjectServer::seaweed().await } else { ObjectServer::rclone().await };
         restores_have_the_hashes_of_the_cluster(etcd(release).await, store, i != 1).await;
     }
 }
@@ -263,7 +223,7 @@ async fn time_without_a_quorum_is_not_recorded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_written_objects_are_not_used_and_age_opens_the_others() {
-    let (cluster, mut store) = (Cluster::single().await, S3::rclone().await);
+    let (cluster, mut store) = (Cluster::single().await, ObjectServer::rclone().await);
     let (mut clients, mut backup, age) = (cluster.clients().await, store.backup(), programs::age().await);
     let key = backup.path("key.txt");
     command::stdout(Command::new(age.with_file_name("age-keygen")).arg("-o").arg(&key)).await;
@@ -283,7 +243,7 @@ async fn half_written_objects_are_not_used_and_age_opens_the_others() {
     fs::write(format!("{stem}_0.zst.age"), "age").unwrap();
     fs::write(segments.last().unwrap(), "age").unwrap();
     // rclone remembers what it has listed.
-    store.child.take().unwrap().kill().await.unwrap();
+    store.kill().await;
     store.restart().await;
     let printed = backup.run("restore", &["--snapshot-file=newest.db"]).await.unwrap();
     assert!(printed.contains("the restore ends before it") && printed.contains("read revision 2"), "{printed}");
@@ -293,7 +253,7 @@ async fn half_written_objects_are_not_used_and_age_opens_the_others() {
 /// With the defaults of `object_store`, a request ends after 30 s even if data flows.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshot_is_saved_to_a_url_in_parts_and_over_a_slow_link() {
-    let (cluster, store) = (Cluster::single().await, S3::rclone().await);
+    let (cluster, store) = (Cluster::single().await, ObjectServer::rclone().await);
     let (mut clients, mut backup) = (cluster.clients().await, store.backup());
     let snapshot = async |backup: &Backup, args: &[&str]| {
         let mut command = command::quorate(&cluster.endpoints(), &[&["snapshot"], args].concat());

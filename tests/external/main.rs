@@ -6,7 +6,7 @@
 //! | module | needs |
 //! |---|---|
 //! | `alerts` | Go, Prometheus, and strace with the right to attach to a process |
-//! | `backup` | Go for etcd; SeaweedFS, rclone and age, or micromamba to install them |
+//! | `backup` | Go for etcd; Node with npm for Azurite; SeaweedFS, rclone, age and the servers of Kubernetes, or micromamba to install them |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `costs` | x86-64, and Valgrind or micromamba to install it |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |

@@ -242,6 +242,21 @@ pub async fn rclone() -> PathBuf {
     conda_program("rclone", "rclone=1.73.3").await
 }
 
+/// The blob service of Azurite, Microsoft's emulator of Azure Storage. Later versions need Node 22.
+pub async fn azurite() -> PathBuf {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    let _guard = LOCK.lock().await;
+    ["node", "npm"].into_iter().for_each(require);
+    let home = install_dir("azurite");
+    let program = home.join("node_modules/.bin/azurite-blob");
+    if !program.exists() {
+        let mut npm = Command::new("npm");
+        npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "azurite@3.35.0", "--prefix"]).arg(&home);
+        install(npm).await;
+    }
+    program
+}
+
 /// The command `age`. `age-keygen` is beside it.
 pub async fn age() -> PathBuf {
     conda_program("age", "age=1.3.1").await

@@ -59,5 +59,6 @@ fn describe(stretch: &Stretch) -> Row<'static> {
         "size" => Cell::Size(stretch.bytes as i64),
         "history" => id(stretch.history),
         "cluster" => id(stretch.cluster),
+        "encrypted" => (stretch.kind != StretchKind::Gap).then_some(stretch.is_encrypted),
     ]
 }

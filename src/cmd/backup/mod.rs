@@ -1,6 +1,7 @@
 //! `backup`: continuous backups in an object store. The crate `quorate-backup` has their format.
 
 mod list;
+mod remove;
 mod restore;
 mod run;
 mod source;
@@ -16,6 +17,7 @@ pub(crate) enum Verb {
     List(list::Args),
     Restore(restore::Args),
     Verify(verify::Args),
+    Remove(remove::Args),
 }
 
 impl Verb {
@@ -25,6 +27,7 @@ impl Verb {
             Self::List(args) => Box::pin(args.run(&context.output()?)).await,
             Self::Restore(args) => Box::pin(args.run(context)).await,
             Self::Verify(args) => Box::pin(args.run(&context.output()?)).await,
+            Self::Remove(args) => Box::pin(args.run(&context.output()?)).await,
         }
     }
 }

@@ -7,15 +7,18 @@ use std::{
 };
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use quorate_backup::{Millis, Moment, Rebuilt, format_time};
-use quorate_core::offline::backup::Source as RestoreSource;
+use quorate_backup::{Backup, Millis, Moment, Rebuilt, format_time};
+use quorate_core::offline::backup::{REVISION_MARGIN, Source as RestoreSource};
 
-use super::{source::Source, undo::Undo};
+use super::{
+    source::Source,
+    undo::{Namespace, Selection, Undo, parse_name},
+};
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
     support::{
         backup::path_of,
-        context::Context,
+        context::{Context, Session},
         error::{CliError, Kind, note},
         key,
         output::{Output, row},
@@ -23,7 +26,7 @@ use crate::cmd::{
 };
 
 /// The flags that describe a data directory.
-const OF_DIRECTORY: [&str; 8] = [
+const OF_DIRECTORY: [&str; 9] = [
     "data_dir",
     "name",
     "initial_advertise_peer_urls",
@@ -32,13 +35,17 @@ const OF_DIRECTORY: [&str; 8] = [
     "wal_dir",
     "bump_revision",
     "mark_compacted",
+    "keep_revision",
 ];
 
-/// Restore a moment as a data directory or a snapshot, or undo the changes of a prefix
+/// Restore a moment as a data directory or a snapshot, or bring back a prefix or a Kubernetes namespace
 ///
-/// Without --at and --rev it takes the newest moment. For a cluster of several members, make one snapshot with --snapshot-file,
-/// and restore that for each member.
+/// Without --at and --rev it takes the newest moment. If several histories could be meant, it lists them and asks for --history.
+///
+/// For a cluster of several members, make one snapshot with --snapshot-file, and restore that for each member. A data directory
+/// gets a revision above all that clients have seen, so that their watches end and they read again.
 #[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("selection").conflicts_with("snapshot_file").conflicts_with_all(OF_DIRECTORY))]
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
@@ -51,10 +58,6 @@ pub(crate) struct Args {
     #[arg(long, value_name = "REVISION", value_parser = clap::value_parser!(i64).range(1..))]
     rev: Option<i64>,
 
-    /// Use only this history of `backup list`
-    #[arg(long, value_name = "ID", value_parser = |id: &str| u64::from_str_radix(id, 16))]
-    history: Option<u64>,
-
     #[command(flatten)]
     target: RestoreTarget,
 
@@ -62,31 +65,51 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FILE", conflicts_with_all = OF_DIRECTORY)]
     snapshot_file: Option<PathBuf>,
 
-    /// Write the keys of --prefix back into the running cluster, after showing the differences
-    #[arg(long, requires = "prefix", conflicts_with = "snapshot_file", conflicts_with_all = OF_DIRECTORY)]
+    /// Write the keys of --prefix back into the running cluster, after listing the differences
+    #[arg(long, requires = "selection")]
     into_cluster: bool,
 
     /// The keys to write back
-    #[arg(long, value_name = "PREFIX", requires = "into_cluster")]
+    #[arg(long, value_name = "PREFIX", group = "selection", requires = "into_cluster")]
     prefix: Option<OsString>,
 
-    /// Also delete the keys of the prefix that did not exist at that moment
-    #[arg(long, requires = "into_cluster")]
+    /// Write this namespace and its objects back into the running cluster; by default as they were before its deletion
+    #[arg(long, value_name = "NAME", group = "selection", value_parser = parse_name)]
+    kubernetes_namespace: Option<String>,
+
+    /// The prefix of the keys of Kubernetes, which is --etcd-prefix of its API server
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "/registry",
+        requires = "kubernetes_namespace",
+        conflicts_with = "prefix"
+    )]
+    kubernetes_prefix: String,
+
+    /// Also delete the keys of the prefix or namespace that did not exist at that moment
+    #[arg(long, requires = "selection")]
     delete_added: bool,
 
-    /// Only show the differences
-    #[arg(long, requires = "into_cluster")]
+    /// Show how the values differ, including secret ones
+    #[arg(long, requires = "selection")]
+    show_values: bool,
+
+    /// Only list the differences
+    #[arg(long, requires = "selection")]
     dry_run: bool,
 
     /// Do not ask at a terminal
-    #[arg(long, requires = "into_cluster")]
+    #[arg(long, requires = "selection")]
     yes: bool,
 }
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        if let Some(selection) = self.selection() {
+            return self.undo(&context.session()?, selection).await;
+        }
         let output = context.output()?;
-        let session = self.into_cluster.then(|| context.session()).transpose()?;
         // Mistakes are reported before the download.
         match &self.snapshot_file {
             Some(path) if path.symlink_metadata().is_ok() => {
@@ -95,32 +118,69 @@ impl Args {
             Some(path) if !folder_of(path).is_dir() => {
                 return Err(CliError::new(Kind::Io, format!("{} is no local folder", folder_of(path).display())));
             }
-            None if session.is_none() => self.target.check()?,
-            _ => output.check_rows()?,
+            Some(_) => output.check_rows()?,
+            None => self.target.check()?,
         }
-        let moment = self.at.map(Moment::Time).or(self.rev.map(Moment::Revision)).unwrap_or(Moment::Newest);
-        let rebuilt = self.source.read(async |backup| backup.rebuild(moment, self.history).await).await?;
-        note(format_args!(
-            "read revision {} as of {}, from history {:x}",
-            rebuilt.revision,
-            format_time(rebuilt.time),
-            rebuilt.history
-        ));
-        if let Some(session) = session {
-            let prefix = key::bytes(self.prefix.unwrap_or_default());
-            return Undo { prefix, deletes_added: self.delete_added, is_dry: self.dry_run, asks: !self.yes }
-                .run(&session, rebuilt)
-                .await;
-        }
+        let moment = self.named_moment().unwrap_or(Moment::Newest);
+        let rebuilt = self.source.read(async |backup| Ok(backup.rebuild(moment).await?)).await?;
+        report(&rebuilt);
         match &self.snapshot_file {
             Some(path) => write_snapshot(rebuilt, path, &output),
             None => self.target.fill(&output, RestoreSource::Backup { path: path_of(&rebuilt.file), skip_hash_check: true }),
         }
     }
+
+    /// Writes keys back into the running cluster.
+    async fn undo(&self, session: &Session, selection: Selection) -> Result<(), CliError> {
+        session.output.check_rows()?;
+        let present_namespace = match &selection {
+            Selection::Namespace(namespace) => namespace.read_present(&session.client).await?,
+            Selection::Prefix(_) => None,
+        };
+        let rebuild = async |mut backup: Backup<'_>| {
+            let moment = match (self.named_moment(), &selection) {
+                (Some(moment), _) => moment,
+                (None, Selection::Namespace(namespace)) => {
+                    namespace.moment_before_deletion(&mut backup, present_namespace.as_ref()).await?
+                }
+                (None, Selection::Prefix(_)) => Moment::Newest,
+            };
+            Ok(backup.rebuild(moment).await?)
+        };
+        let rebuilt = self.source.read(rebuild).await?;
+        report(&rebuilt);
+        let undo = Undo {
+            selection,
+            deletes_added: self.delete_added,
+            shows_values: self.show_values,
+            is_dry: self.dry_run,
+            asks: !self.yes,
+        };
+        undo.run(session, rebuilt).await
+    }
+
+    fn named_moment(&self) -> Option<Moment> {
+        self.at.map(Moment::Time).or(self.rev.map(Moment::Revision))
+    }
+
+    /// The keys to write back into the cluster, if that is the target.
+    fn selection(&self) -> Option<Selection> {
+        let namespace = self.kubernetes_namespace.clone().map(|name| Namespace::new(name, &self.kubernetes_prefix));
+        let prefix = self.prefix.clone().map(key::bytes);
+        namespace.map(Selection::Namespace).or(prefix.map(Selection::Prefix))
+    }
+}
+
+fn report(Rebuilt { revision, time, history, .. }: &Rebuilt) {
+    note(format_args!("read revision {revision} as of {}, from history {history:x}", format_time(*time)));
 }
 
 /// Writes the file, which gets its name when it is complete and on disk.
-fn write_snapshot(Rebuilt { mut file, revision, time, .. }: Rebuilt, path: &Path, output: &Output) -> Result<(), CliError> {
+fn write_snapshot(
+    Rebuilt { mut file, revision, time, seen_revision, .. }: Rebuilt,
+    path: &Path,
+    output: &Output,
+) -> Result<(), CliError> {
     let folder = folder_of(path);
     let mut write = || {
         let mut part = tempfile::Builder::new().suffix(".part").tempfile_in(folder)?;
@@ -131,7 +191,13 @@ fn write_snapshot(Rebuilt { mut file, revision, time, .. }: Rebuilt, path: &Path
         std::fs::File::open(folder)?.sync_all()
     };
     write().map_err(CliError::of_file(path))?;
-    let row = row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time)];
+    let bump = (seen_revision - revision).saturating_add(REVISION_MARGIN);
+    note(format_args!(
+        "Clients have seen revision {seen_revision} or later ones. `quorate snapshot restore` raises the revision above them. \
+         etcd's etcdutl needs --bump-revision {bump} --mark-compacted for that."
+    ));
+    let row =
+        row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time), "bump_revision" => bump];
     output.result(&format!("Snapshot saved at {}", path.display()), row)
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use quorate_backup::{Backup, Error, SecretKeys};
+use quorate_backup::{Backup, HistoryChoice, SecretKeys};
 
 use crate::cmd::support::{
     backup::{open_store, progress_bar},
@@ -15,22 +15,39 @@ pub(crate) struct Source {
     #[arg(value_name = "URL")]
     url: String,
 
-    /// Decrypt with the secret keys in this file, as `age-keygen` writes it; may be repeated
+    /// Decrypt with the secret keys in this file, as `age-keygen` writes it, and refuse plain objects; may be repeated
     #[arg(long, value_name = "FILE")]
     identity: Vec<PathBuf>,
+
+    /// Read only this history of `backup list`, or "newest" for the one with the latest time
+    #[arg(long, value_name = "ID", value_parser = parse_history)]
+    history: Option<HistoryChoice>,
 }
 
 impl Source {
     /// Opens the backup, and shows a progress bar while `work` reads it.
-    pub(crate) async fn read<T>(&self, work: impl AsyncFnOnce(Backup<'_>) -> Result<T, Error>) -> Result<T, CliError> {
+    pub(crate) async fn read<T>(&self, work: impl AsyncFnOnce(Backup<'_>) -> Result<T, CliError>) -> Result<T, CliError> {
         let (keys, store, bar) = (SecretKeys::read(&self.identity)?, open_store(&self.url, false)?, progress_bar("Downloading"));
         let warn = |text| bar.suspend(|| note(format_args!("Warning: {text}")));
         let progress = |bytes, total| {
             bar.set_length(total);
             bar.set_position(bytes);
         };
-        let done = work(Backup::open(store, keys, &warn, &progress).await?).await;
+        let mut backup = Backup::open(store, keys, &warn, &progress).await?;
+        if let Some(choice) = self.history {
+            backup.choose(choice)?;
+        }
+        let done = work(backup).await;
         bar.finish_and_clear();
-        Ok(done?)
+        done
     }
+}
+
+fn parse_history(text: &str) -> Result<HistoryChoice, String> {
+    if text == "newest" { Ok(HistoryChoice::Newest) } else { parse_history_id(text).map(HistoryChoice::Id) }
+}
+
+pub(super) fn parse_history_id(text: &str) -> Result<u64, String> {
+    u64::from_str_radix(text, 16)
+        .map_err(|_| "expected the hexadecimal id of a history, as `quorate backup list` shows it".into())
 }

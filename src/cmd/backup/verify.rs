@@ -1,45 +1,103 @@
 //! `backup verify`.
 
-use quorate_backup::Verified;
+use std::time::Duration;
+
+use quorate_backup::{CLOCK_SKEW_MILLIS_MAX, Error, History, Verified, format_time, now};
 
 use super::source::Source;
 use crate::cmd::support::{
-    error::{CliError, Kind},
-    gotext::human_bytes,
+    backup::parse_period,
+    error::{CliError, Kind, note},
+    gotext::{format_duration, human_bytes},
     output::{Cell, Output, row},
 };
 
-/// Read a whole backup, and compare it with the hashes that the cluster reported
+/// Read a whole backup, compare it with the hashes of the cluster, and print its age
 ///
-/// It exits with 1 if an object is missing or damaged, or a hash differs.
+/// It exits with 1 if an object is missing or damaged, a hash differs, or the newest moment is older than --max-age.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
+
+    /// Fail if the newest moment is older than this, such as 5m or 1d; an idle cluster gets a new moment every 30s
+    #[arg(long, value_name = "DURATION", value_parser = parse_period)]
+    max_age: Option<Duration>,
 }
 
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         output.check_rows()?;
-        let Verified { objects, bytes, hashes, hashed_revision, problems } =
-            self.source.read(async |backup| backup.verify().await).await?;
-        let compared = match hashes {
-            0 => "no hash of the cluster was compared".into(),
-            _ => format!("{hashes} of the cluster's hashes agree, up to revision {hashed_revision}"),
-        };
-        let row = row![
-            "objects" => objects,
-            "size" => Cell::Size(bytes as i64),
-            "hashes" => hashes,
-            "hashed_revision" => hashed_revision,
-            "problems" => problems.clone(),
-        ];
-        output.result(&format!("Read {objects} objects of {}; {compared}", human_bytes(bytes)), row)?;
-        if problems.is_empty() {
-            return Ok(());
+        // The age is that at the listing. Reading the objects can take long.
+        let (listed_at, verified) =
+            self.source.read(async |backup| Ok((now(), backup.verify().await.map_err(with_hint)?))).await?;
+        let age_millis = listed_at - verified.newest.times[1];
+        print(output, &verified, age_millis)?;
+        if !verified.problems.is_empty() {
+            let error = CliError::new(Kind::General, format!("the backup is damaged:\n{}", verified.problems.join("\n")));
+            return Err(error.hint(
+                "Put the objects back. A restart of `quorate backup run` saves a new snapshot, for the moments from then on.",
+            ));
         }
-        let error = CliError::new(Kind::General, format!("the backup is damaged:\n{}", problems.join("\n")));
-        Err(error
-            .hint("Put the objects back. A restart of `quorate backup run` saves a new snapshot, for the moments from then on."))
+        self.max_age.map_or(Ok(()), |max_age| check_age(age_millis, max_age))
+    }
+}
+
+fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), CliError> {
+    let Verified { objects, bytes, hashes, hashed_revision, newest, ended, problems } = verified;
+    for history in ended {
+        note(format_args!("Warning: the backup also has the ended history {history}"));
+    }
+    let History { id, revisions: [_, revision], times: [_, time], .. } = *newest;
+    let age = whole_seconds(age_millis);
+    let compared = match hashes {
+        0 => "no hash of the cluster was compared".into(),
+        _ => format!("{hashes} of the cluster's hashes agree, up to revision {hashed_revision}"),
+    };
+    let text = format!(
+        "Read {objects} objects of {}; {compared}\nThe newest moment is revision {revision} of {}, {} ago",
+        human_bytes(*bytes),
+        format_time(time),
+        format_duration(age)
+    );
+    let row = row![
+        "objects" => *objects,
+        "size" => Cell::Size(*bytes as i64),
+        "hashes" => *hashes,
+        "hashed_revision" => *hashed_revision,
+        "history" => format!("{id:x}"),
+        "newest_revision" => revision,
+        "newest_time" => format_time(time),
+        "age_seconds" => age.as_secs(),
+        "problems" => problems.clone(),
+    ];
+    output.result(&text, row)
+}
+
+fn check_age(age_millis: i64, max_age: Duration) -> Result<(), CliError> {
+    if age_millis < -CLOCK_SKEW_MILLIS_MAX {
+        let error = CliError::new(Kind::General, "the newest moment is in the future, so its age is unknown");
+        return Err(error.hint("Check the clocks of this machine and of the one with `quorate backup run`."));
+    }
+    if age_millis > max_age.as_millis() as i64 {
+        let age = format_duration(whole_seconds(age_millis));
+        let text = format!("the newest moment is {age} old, and --max-age allows {}", format_duration(max_age));
+        return Err(CliError::new(Kind::General, text).hint("Check that `quorate backup run` is running, and read its log."));
+    }
+    Ok(())
+}
+
+/// A negative time counts as 0.
+fn whole_seconds(millis: i64) -> Duration {
+    Duration::from_secs(millis.max(0) as u64 / 1000)
+}
+
+/// An ended history may have another key than the present one.
+fn with_hint(error: Error) -> CliError {
+    match error {
+        Error::WrongKey(_) | Error::NotEncrypted(_) => {
+            CliError::from(error).hint("--identity may be repeated. With --history, only one history of `backup list` is read.")
+        }
+        other => other.into(),
     }
 }

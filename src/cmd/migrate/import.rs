@@ -13,7 +13,7 @@ use quorate_core::offline::{backup::Source, recovery::DataPaths};
 /// `quorate serve` needs no import: it starts on the directory of an etcd member, and continues as that member.
 ///
 /// The etcd member must not run. It may have been killed: the rest of its write-ahead log is read too. Its directory stays as it is, so
-/// etcd can be started on it again. Keys with their history, leases, users, roles and alarms are kept.
+/// etcd can be started on it again. Keys with their history, leases, users and roles are kept.
 ///
 /// For a cluster of several members, run this once for each of them, with copies of the same directory and the same --initial-cluster.
 #[derive(Clone, Debug, clap::Args)]

@@ -10,14 +10,15 @@ use crate::cmd::support::{
     output::{Cell, Output, row},
 };
 use quorate_core::offline::{
-    backup::{BackupError, Restore, Source, restore},
+    backup::{BackupError, Restore, Restored, Source, restore},
     recovery::DataPaths,
 };
 
 /// Make the data directory of a new cluster's member from a snapshot
 ///
 /// For a cluster of several members, run this once for each of them, with the same snapshot and the same --initial-cluster. The
-/// snapshot may come from quorate or from etcd. Keys with their history, leases, users, roles and alarms are kept.
+/// snapshot may come from quorate or from etcd. Keys with their history, leases, users and roles are kept. The alarms of the
+/// old members are removed.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot restore [options] <filename>")]
 pub(crate) struct Args {
@@ -61,6 +62,10 @@ pub(crate) struct RestoreTarget {
     /// Mark all history as compacted, so that watches from an old revision end with an error; needs --bump-revision
     #[arg(long)]
     mark_compacted: bool,
+
+    /// Keep the revision and the history, also of a continuous backup; watches that are resumed may then miss changes
+    #[arg(long, conflicts_with_all = ["bump_revision", "mark_compacted"])]
+    keep_revision: bool,
 }
 
 impl RestoreTarget {
@@ -83,6 +88,7 @@ impl RestoreTarget {
             cluster: self.member.cluster()?,
             bump_revision: self.bump_revision,
             mark_compacted: self.mark_compacted,
+            keeps_revision: self.keep_revision,
         };
         let bar = progress_bar("Reading");
         let restored = restore(&wanted, &mut |bytes, total| {
@@ -90,11 +96,43 @@ impl RestoreTarget {
             bar.set_position(bytes);
         });
         bar.finish_and_clear();
-        let (revision, path, cluster) = (restored.map_err(failure)?, wanted.to.data_dir.display(), &wanted.cluster);
+        let restored = restored.map_err(failure)?;
+        explain(&wanted, &restored);
+        let revision = restored.revision;
+        let path = wanted.to.data_dir.display();
+        let cluster = &wanted.cluster;
         note(format_args!(
             "wrote revision {revision} to {path}, for member {:x} of cluster {:x}",
             cluster.own, cluster.cluster_id
         ));
         output.row_on_request(row!["data_dir" => path.to_string(), "revision" => revision, "member" => Cell::member(cluster.own)])
+    }
+}
+
+/// Reports what the restore has changed by itself, and what clients may not notice.
+fn explain(wanted: &Restore, Restored { data_revision, revision, seen_revision, alarms }: &Restored) {
+    for (kind, member) in alarms {
+        if let Some(alarm) = kind.public_type() {
+            note(format_args!(
+                "Warning: member {member:x} of the old cluster had the alarm {}, which is removed",
+                alarm.as_str_name()
+            ));
+        }
+    }
+    let is_raised = revision > data_revision;
+    let is_snapshot = matches!(wanted.from, Source::Backup { .. });
+    match seen_revision {
+        _ if wanted.keeps_revision => {}
+        Some(seen) if revision <= seen => note(format_args!(
+            "Warning: clients have seen revision {seen}, which --bump-revision does not pass; their watches may miss changes"
+        )),
+        _ if is_raised && wanted.bump_revision == 0 => note(format_args!(
+            "raised revision {data_revision} above all that clients have seen, and compacted the history; --keep-revision prevents that"
+        )),
+        _ if is_snapshot && !is_raised => note(
+            "Warning: clients that have seen later revisions will not notice this restore; \
+             for Kubernetes and other watchers, give --bump-revision 1000000000 --mark-compacted",
+        ),
+        _ => {}
     }
 }

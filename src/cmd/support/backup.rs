@@ -1,6 +1,9 @@
 //! What the commands that read or write backup files share.
 
-use super::error::{CliError, Kind};
+use super::{
+    error::{CliError, Kind},
+    gotext::parse_duration,
+};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use percent_encoding::percent_decode_str;
 use quorate_backup::{Error, Store, scratch_file};
@@ -10,12 +13,20 @@ use std::{
     fs::File,
     os::fd::AsRawFd,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 /// Returns the only argument, a file or directory.
 pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
     let [path] = args else { return Err(CliError::bad_args(format!("{command} expects one argument, a path"))) };
     if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
+}
+
+/// Parses a duration of at least a second. It may be a number of days.
+pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
+    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
+    let period = days.map_or_else(|| parse_duration(text), |days| Ok(Duration::from_hours(24 * u64::from(days))))?;
+    if period < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(period) }
 }
 
 const ENDPOINTS: [&str; 5] =

@@ -1,4 +1,4 @@
-//! Reads passwords from the terminal or from standard input.
+//! Reads passwords and confirmations from the terminal or from standard input.
 
 use std::{
     io::{self, BufRead, IsTerminal, Write},
@@ -39,6 +39,15 @@ pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
 /// Standard input cannot be read.
 pub(crate) fn word_from_input() -> io::Result<String> {
     Ok(line_from_input()?.split_whitespace().next().unwrap_or_default().to_owned())
+}
+
+/// Asks a question on standard error, and returns whether the answer is yes.
+///
+/// # Errors
+/// Standard input cannot be read.
+pub(crate) fn confirm(question: &str) -> io::Result<bool> {
+    write!(io::stderr(), "{question} [y/N] ")?;
+    Ok(["y", "yes"].contains(&line_from_input()?.trim().to_lowercase().as_str()))
 }
 
 fn line_from_input() -> io::Result<String> {

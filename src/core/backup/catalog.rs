@@ -5,12 +5,13 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     iter::successors,
 };
 
 use crate::{
     error::{Error, Result},
+    history::History,
     object::{Millis, Object, Run, format_time, now},
     store::Store,
 };
@@ -35,6 +36,7 @@ pub struct Stretch {
     pub kind: StretchKind,
     pub cluster: u64,
     pub history: u64,
+    pub is_encrypted: bool,
     /// The revisions and times at both ends. For a gap, those of its neighbours.
     pub revisions: [i64; 2],
     pub times: [Millis; 2],
@@ -74,7 +76,6 @@ type Successors<'a> = HashMap<(u64, u64), Vec<&'a Object>>;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Goal {
     pub moment: Moment,
-    pub history: Option<u64>,
     pub revision: i64,
     time: Millis,
 }
@@ -126,6 +127,13 @@ impl Catalog {
         self.segments.retain(|other| other != object);
     }
 
+    /// Forgets the objects of all other histories.
+    pub(crate) fn keep_history(&mut self, id: u64) {
+        for objects in [&mut self.snapshots, &mut self.segments, &mut self.incomplete] {
+            objects.retain(|object| object.run.history == id);
+        }
+    }
+
     pub(crate) fn objects(&self) -> impl Iterator<Item = &Object> + Clone {
         self.snapshots.iter().chain(&self.segments)
     }
@@ -159,7 +167,7 @@ impl Catalog {
         self.backwards(past.max_by_key(|segment| segment.ended))
     }
 
-    fn backwards<'a>(&'a self, last: Option<&'a Object>) -> impl Iterator<Item = &'a Object> {
+    pub(crate) fn backwards<'a>(&'a self, last: Option<&'a Object>) -> impl Iterator<Item = &'a Object> {
         successors(last, |Object { run, number, .. }| {
             self.segment(if *number == run.fork { run.parent } else { run.id }, number.checked_sub(1)?)
         })
@@ -173,42 +181,32 @@ impl Catalog {
             .any(|snapshot| self.chain(snapshot).any(|other| (other.run, other.number) == (segment.run, segment.number)))
     }
 
-    /// Returns `None` if the history has no objects.
-    pub(crate) fn goal(&self, moment: Moment, history: Option<u64>) -> Option<Goal> {
-        let newest = self
-            .objects()
-            .filter(|object| history.is_none_or(|id| id == object.run.history))
-            .max_by_key(|object| object.ended)?;
+    /// Returns `None` if no object is complete. For [`Moment::Newest`], the catalog must have only one history.
+    pub(crate) fn goal(&self, moment: Moment) -> Option<Goal> {
+        let newest = self.objects().max_by_key(|object| object.ended)?;
         Some(match moment {
-            Moment::Revision(revision) => Goal { moment, history, revision, time: 0 },
-            Moment::Time(time) => Goal { moment, history, revision: 0, time },
-            Moment::Newest => Goal { moment, history: Some(newest.run.history), revision: newest.last, time: newest.ended },
+            Moment::Revision(revision) => Goal { moment, revision, time: 0 },
+            Moment::Time(time) => Goal { moment, revision: 0, time },
+            Moment::Newest => Goal { moment, revision: newest.last, time: newest.ended },
         })
     }
 
-    /// Fails with [`Error::Ambiguous`] if the goal is in several histories. Damage does not make it unique.
+    /// Fails with [`Error::SeveralHistories`] if the goal is in several histories. Damage does not make it unique.
     ///
     /// If runs have recorded its revision at different times, it returns the segments of each since they
     /// parted. The goal is unique only if these have the same events.
     pub(crate) fn check_unique(&self, goal: &Goal) -> Result<Vec<Vec<&Object>>> {
-        let allowed = || self.objects().filter(|object| goal.history.is_none_or(|id| id == object.run.history));
-        // For each history its cluster, and its lowest and highest revision and time.
-        let mut histories = BTreeMap::new();
-        for Object { run, last, ended, .. } in allowed() {
-            let (_, low, high) = histories.entry(run.history).or_insert((run.cluster, [*last, *ended], [*last, *ended]));
-            (*low, *high) = ([low[0].min(*last), low[1].min(*ended)], [high[0].max(*last), high[1].max(*ended)]);
-        }
-        histories
-            .retain(|_, (_, low, high)| (low[0]..=high[0]).contains(&goal.revision) || (low[1]..=high[1]).contains(&goal.time));
-        // Two processes that start at once begin a history each. Both follow one cluster at the same time.
-        let differ = |one: &(u64, [i64; 2], [i64; 2])| histories.values().any(|other| one.0 != other.0 || one.2[1] < other.1[1]);
-        if histories.values().any(differ) {
-            let names: Vec<_> =
-                histories.iter().map(|(id, (_, _, high))| format!("{id:x} (until {})", format_time(high[1]))).collect();
-            return Err(Error::Ambiguous(format!("choose one with --history: {}", names.join(", "))));
+        let has_goal = |History { revisions, times, .. }: &History| {
+            (revisions[0]..=revisions[1]).contains(&goal.revision) || (times[0]..=times[1]).contains(&goal.time)
+        };
+        let histories: Vec<_> = self.histories().into_iter().filter(has_goal).collect();
+        let is_distinct = |history: &History| histories.iter().all(|other| history.continued_by != Some(other.id));
+        let distinct: Vec<_> = histories.iter().copied().filter(is_distinct).collect();
+        if distinct.len() > 1 {
+            return Err(Error::SeveralHistories(distinct));
         }
         // A process that was cut off may continue on a restored cluster, after another one has recorded more of the old.
-        let holders: Vec<_> = allowed().filter(|it| !it.is_snapshot && (it.first..=it.last).contains(&goal.revision)).collect();
+        let holders: Vec<_> = self.segments.iter().filter(|it| (it.first..=it.last).contains(&goal.revision)).collect();
         // Two runs that were alive at the same time have followed the same cluster.
         let end_of = |run: Run| self.segments.iter().filter(|it| it.run == run).map(|it| it.ended).max().unwrap_or_default();
         let is_later = |one: &&Object, other: &&Object| {
@@ -248,7 +246,6 @@ impl Catalog {
     /// The snapshots that do not lie after the goal, the best first.
     fn snapshots_before(&self, goal: &Goal) -> Vec<&Object> {
         let is_before = |snapshot: &&Object| match goal.moment {
-            _ if goal.history.is_some_and(|id| id != snapshot.run.history) => false,
             Moment::Revision(revision) => snapshot.last <= revision,
             Moment::Time(time) => snapshot.ended <= time,
             Moment::Newest => true,
@@ -276,9 +273,7 @@ impl Catalog {
                 "no process followed the cluster at {moment}, so only --rev can name the revisions from {from} to {to}"
             );
         }
-        let reaches = |object: &&Object| {
-            goal.history.is_none_or(|id| id == object.run.history) && object.last >= goal.revision && object.ended >= goal.time
-        };
+        let reaches = |object: &&Object| object.last >= goal.revision && object.ended >= goal.time;
         let has_begun = |object: &Object| if goal.time == 0 { object.first <= goal.revision } else { object.began <= goal.time };
         let after = self.segments.iter().chain(&self.incomplete).filter(reaches).min_by_key(|object| Reverse(has_begun(object)));
         let before = self.snapshots_before(goal);
@@ -331,12 +326,12 @@ impl Catalog {
     /// Returns a sentence that names the moment nearest to the goal that can be restored.
     pub(crate) fn nearest(&self, goal: &Goal) -> String {
         let stretches = self.stretches().into_iter().filter(|stretch| stretch.kind == StretchKind::Complete);
-        let ends = stretches.flat_map(|stretch| [0, 1].map(|end| (stretch.history, stretch.revisions[end], stretch.times[end])));
-        let distance = |(history, revision, time): &(u64, i64, Millis)| {
+        let ends = stretches.flat_map(|stretch| [0, 1].map(|end| (stretch.revisions[end], stretch.times[end])));
+        let distance = |(revision, time): &(i64, Millis)| {
             let distance = if goal.time == 0 { revision.abs_diff(goal.revision) } else { time.abs_diff(goal.time) };
-            (goal.time == 0 && goal.history.is_some_and(|id| id != *history), distance, Reverse(*time))
+            (distance, Reverse(*time))
         };
-        ends.min_by_key(distance).map_or("no moment can be restored".into(), |(_, revision, time)| {
+        ends.min_by_key(distance).map_or("no moment can be restored".into(), |(revision, time)| {
             format!("the nearest moment that can be restored is revision {revision} (--at {})", format_time(time))
         })
     }
@@ -383,6 +378,7 @@ impl Catalog {
         let at = |revision, time| Stretch {
             cluster: snapshot.run.cluster,
             history: snapshot.run.history,
+            is_encrypted: snapshot.is_encrypted,
             revisions: [revision; 2],
             times: [time; 2],
             ..Stretch::default()

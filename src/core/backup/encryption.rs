@@ -92,7 +92,8 @@ impl SecretKeys {
     pub fn read(files: &[PathBuf]) -> Result<Self> {
         let read = |path: &Path| {
             let file = IdentityFile::from_buffer(BufReader::new(std::fs::File::open(path)?))?;
-            file.into_identities().map_err(io::Error::other)
+            let keys = file.into_identities().map_err(io::Error::other)?;
+            if keys.is_empty() { Err(io::Error::other("it has no key")) } else { Ok(keys) }
         };
         let mut keys = Vec::new();
         for path in files {
@@ -100,6 +101,11 @@ impl SecretKeys {
             keys.extend(read(path).map_err(unusable)?);
         }
         Ok(Self(keys))
+    }
+
+    /// Refuses an object that is not encrypted, unless there are no keys.
+    pub(crate) fn check_encrypted(&self, object: &Object) -> Result<()> {
+        if object.is_encrypted || self.0.is_empty() { Ok(()) } else { Err(Error::NotEncrypted(Box::new(*object))) }
     }
 
     /// Returns a reader of the plain contents. It yields the whole chunks of a cut object before it fails.

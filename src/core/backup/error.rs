@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, io};
 
-use crate::object::Object;
+use crate::{history::History, object::Object};
 
 /// Why a backup cannot be written or read.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +28,15 @@ pub enum Error {
     Damaged { object: Box<Object>, problem: String },
     #[error("{0} is encrypted to another key; give the file with its secret key as --identity")]
     WrongKey(Box<Object>),
+    /// The public key does not protect a plain object from anyone who can write to the store.
+    #[error(
+        "{0} is not encrypted, although --identity was given; if you trust its history, read that with --history and without --identity"
+    )]
+    NotEncrypted(Box<Object>),
+    #[error("the backup has {} histories that could be meant; choose one with --history:{}", .0.len(), lines(.0))]
+    SeveralHistories(Vec<History>),
+    #[error("there is no history {0:x}; `quorate backup list` shows the histories")]
+    NoHistory(u64),
     #[error("this moment may name different data, because the cluster may have been restored or replaced; {0}")]
     Ambiguous(String),
     /// A moment cannot be restored. `nearest` is a sentence that names one that can.
@@ -36,6 +45,10 @@ pub enum Error {
 }
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+fn lines(histories: &[History]) -> String {
+    histories.iter().fold(String::new(), |text, history| format!("{text}\n  {history}"))
+}
 
 impl Object {
     /// The text for an object whose size is not the one in its name.

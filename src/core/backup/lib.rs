@@ -22,7 +22,7 @@
 //! | [`Object`] | the name of a snapshot or segment |
 //! | [`PublicKeys`], [`SecretKeys`] | encryption with age |
 //! | [`Recorder`] | writes the segments of a run; [`Snapshot`] prepares a snapshot |
-//! | [`Catalog`] | what the names reveal: the moments, the gaps, and what may be pruned |
+//! | [`Catalog`] | what the names reveal: the moments, the gaps, each [`History`], and what may be pruned |
 //! | [`Backup`] | rebuilds the database of a [`Moment`], and verifies all objects |
 
 #![expect(clippy::disallowed_methods, reason = "a backup has times and random names, and is no part of the replicated state")]
@@ -30,6 +30,7 @@
 mod catalog;
 mod encryption;
 mod error;
+mod history;
 mod object;
 mod prune;
 mod reader;
@@ -40,15 +41,18 @@ mod snapshot;
 mod store;
 #[cfg(test)]
 mod tests;
+mod verify;
 
 pub use catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX};
 pub use encryption::{PublicKeys, SecretKeys};
 pub use error::Error;
+pub use history::History;
 pub use object::{Millis, Object, format_time, now};
 pub use quorate_state::etcd::Users;
-pub use reader::{Backup, Verified};
+pub use reader::{Backup, HistoryChoice};
 pub use recorder::{EventDigest, Recorder};
 pub use replay::Rebuilt;
 pub use segment::{Hash, Lease, Poll};
 pub use snapshot::Snapshot;
 pub use store::{Store, Upload, scratch_file};
+pub use verify::Verified;

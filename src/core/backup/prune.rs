@@ -9,6 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use crate::{
     catalog::Catalog,
     error::Result,
+    history::History,
     object::{Millis, Object, Run},
     store::Store,
 };
@@ -16,9 +17,19 @@ use crate::{
 const DELETES_AT_A_TIME: usize = 16;
 
 impl Store {
-    /// Keeps all moments from `cutoff` on, and the newest snapshot with its chain. Returns the number of deleted objects.
+    /// Keeps all moments from `cutoff` on, and the last moment of each history that no other one continues. Returns the
+    /// number of deleted objects.
     pub async fn prune(&self, catalog: &Catalog, cutoff: Millis) -> Result<usize> {
-        let (snapshots, segments): (Vec<Object>, Vec<Object>) = catalog.unneeded(cutoff).partition(|object| object.is_snapshot);
+        self.delete_all(catalog.unneeded(cutoff)).await
+    }
+
+    /// Deletes all objects of a history, and returns their number.
+    pub async fn remove_history(&self, catalog: &Catalog, history: u64) -> Result<usize> {
+        self.delete_all(catalog.objects().chain(&catalog.incomplete).filter(|object| object.run.history == history)).await
+    }
+
+    async fn delete_all(&self, objects: impl Iterator<Item = &Object>) -> Result<usize> {
+        let (snapshots, segments): (Vec<Object>, Vec<Object>) = objects.partition(|object| object.is_snapshot);
         let count = snapshots.len() + segments.len();
         // Snapshots go first. If the process is killed then, no chain with a missing segment remains.
         for objects in [snapshots, segments] {
@@ -30,11 +41,22 @@ impl Store {
 }
 
 impl Catalog {
+    /// Lowers the cutoff for each history to its newest snapshot, or to that of the history that continues it.
+    /// A history without any snapshot has no cutoff.
+    fn cutoffs(&self, cutoff: Millis) -> HashMap<u64, Millis> {
+        let histories = self.histories();
+        let snapshot_time = |id| histories.iter().find(|history| history.id == id)?.snapshot_time;
+        let lowered =
+            |history: &History| Some((history.id, cutoff.min(snapshot_time(history.continued_by.unwrap_or(history.id))?)));
+        histories.iter().filter_map(lowered).collect()
+    }
+
     pub(crate) fn unneeded(&self, cutoff: Millis) -> impl Iterator<Item = &Object> {
         let runs: HashMap<u64, Run> = self.objects().map(|object| (object.run.id, object.run)).collect();
-        let newest = self.snapshots.last().map_or(Millis::MIN, |snapshot| snapshot.ended);
-        let cutoff = cutoff.min(newest);
-        let kept: HashSet<_> = self.objects().filter(|object| object.ended >= cutoff).map(|object| object.run.id).collect();
+        let cutoffs = self.cutoffs(cutoff);
+        let cutoff = move |object: &Object| cutoffs.get(&object.run.history).copied().unwrap_or(Millis::MIN);
+        let kept: HashSet<_> =
+            self.objects().filter(|object| object.ended >= cutoff(object)).map(|object| object.run.id).collect();
         // For each run, the number from which its objects are needed.
         let mut floors: HashMap<u64, u64> = HashMap::new();
         for id in kept {
@@ -42,7 +64,8 @@ impl Catalog {
             // The limit ends a circle of parents, which only forged names can have.
             for _ in 0..runs.len() {
                 let Some(Run { id, parent, fork, .. }) = run else { break };
-                let is_base = |snapshot: &&Object| snapshot.run.id == *id && snapshot.ended <= cutoff && snapshot.number < below;
+                let is_base =
+                    |snapshot: &&Object| snapshot.run.id == *id && snapshot.ended <= cutoff(snapshot) && snapshot.number < below;
                 let base = self.snapshots.iter().rfind(is_base).map(|snapshot| snapshot.number);
                 let floor = floors.entry(*id).or_insert(u64::MAX);
                 *floor = base.unwrap_or(0).min(*floor);
@@ -58,6 +81,6 @@ impl Catalog {
             }
         }
         let needed = move |object: &Object| floors.get(&object.run.id).is_some_and(|floor| object.number >= *floor);
-        self.objects().chain(&self.incomplete).filter(move |object| object.ended < cutoff && !needed(object))
+        self.objects().chain(&self.incomplete).filter(move |object| object.ended < cutoff(object) && !needed(object))
     }
 }

@@ -1,29 +1,30 @@
-//! Reads a backup: rebuilds a moment, or verifies everything.
+//! Reads the objects of a backup, and rebuilds a moment.
 
 use std::{
     cell::Cell,
     collections::HashSet,
     io::{Seek, Write},
+    ops::ControlFlow,
     pin::pin,
 };
 
 use futures_util::{Stream, StreamExt, stream};
-use quorate_state::etcd::hash_of_file;
-use quorate_storage::bbolt::Database;
+use quorate_proto::mvccpb::Event;
 
 use crate::{
     catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan},
     encryption::SecretKeys,
     error::{Error, Result},
+    history::History,
     object::{Millis, Object, format_time, now},
     recorder::EventDigest,
-    replay::{Rebuilt, Replay},
+    replay::{Purpose, Rebuilt, Replay},
     segment::{self, Content, Entry},
     snapshot::Snapshot,
     store::{Spool, Store, scratch_file, spool},
 };
 
-const MISSING: &str = "it is missing";
+pub(crate) const MISSING: &str = "it is missing";
 const DOWNLOADS_AT_A_TIME: usize = 16;
 /// How far beyond a moment segments are searched for TTLs and passwords.
 const LOOK_AHEAD_MILLIS: Millis = 30 * 60 * 1000;
@@ -32,24 +33,23 @@ const HEADER_BYTES: u64 = 1 << 16;
 
 /// A backup that is open for reading.
 pub struct Backup<'a> {
-    store: Store,
+    pub(crate) store: Store,
     keys: SecretKeys,
-    catalog: Catalog,
-    warn: &'a dyn Fn(String),
+    pub(crate) catalog: Catalog,
+    /// The highest revision in any history, also after one is chosen.
+    seen_revision: i64,
+    pub(crate) warn: &'a dyn Fn(String),
     progress: &'a dyn Fn(u64, u64),
     /// The bytes that are downloaded, and those that are planned.
-    bytes: Cell<(u64, u64)>,
+    pub(crate) bytes: Cell<(u64, u64)>,
 }
 
-/// The result of [`Backup::verify`].
-#[derive(Debug, Default)]
-pub struct Verified {
-    pub objects: usize,
-    pub bytes: u64,
-    /// The recorded hashes that are equal to those of the rebuilt data, and the highest revision among them.
-    pub hashes: usize,
-    pub hashed_revision: i64,
-    pub problems: Vec<String>,
+/// The history to read, if a backup has several.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistoryChoice {
+    Id(u64),
+    /// The history with the latest time.
+    Newest,
 }
 
 impl<'a> Backup<'a> {
@@ -69,29 +69,92 @@ impl<'a> Backup<'a> {
                 format_time(object.ended)
             ));
         }
-        Ok(Self { store, keys, catalog, warn, progress, bytes: Cell::default() })
+        let seen_revision = catalog.objects().map(|object| object.last).max().unwrap_or_default();
+        Ok(Self { store, keys, catalog, seen_revision, warn, progress, bytes: Cell::default() })
     }
 
     pub fn catalog(&self) -> &Catalog {
         &self.catalog
     }
 
+    /// Limits all further reading to one history.
+    ///
+    /// # Errors
+    /// If there is no such history, or a wrong clock hides which is the newest.
+    pub fn choose(&mut self, choice: HistoryChoice) -> Result<()> {
+        let id = match choice {
+            HistoryChoice::Id(id) if self.catalog.objects().any(|object| object.run.history == id) => id,
+            HistoryChoice::Id(id) => return Err(Error::NoHistory(id)),
+            HistoryChoice::Newest if self.catalog.objects().any(is_from_future) => self.choose_only_history()?.id,
+            HistoryChoice::Newest => self.catalog.distinct_histories().last().ok_or_else(|| self.nothing_complete())?.id,
+        };
+        self.catalog.keep_history(id);
+        Ok(())
+    }
+
+    /// Like [`Backup::choose`], for the only history that no other one continues.
+    ///
+    /// # Errors
+    /// [`Error::SeveralHistories`]. The newest may be that of an empty cluster, which has replaced the lost one.
+    pub fn choose_only_history(&mut self) -> Result<History> {
+        match &self.catalog.distinct_histories()[..] {
+            [] => Err(self.nothing_complete()),
+            [only] => {
+                self.catalog.keep_history(only.id);
+                Ok(*only)
+            }
+            several => Err(Error::SeveralHistories(several.to_vec())),
+        }
+    }
+
+    /// Searches the changes of one key, from the newest segment of the chosen history backwards. `visit` gets the time at
+    /// which each segment begins, and its events of that key, newest first.
+    ///
+    /// # Errors
+    /// If the store fails, or a segment cannot be read.
+    pub async fn search_backwards(&self, key: &[u8], mut visit: impl FnMut(Millis, Vec<Event>) -> ControlFlow<()>) -> Result<()> {
+        let newest = self.catalog.segments.iter().max_by_key(|segment| segment.ended);
+        let with_events = self.catalog.backwards(newest).filter(|segment| segment.first <= segment.last);
+        let mut segments = pin!(self.segments(with_events));
+        while let Some((segment, entries)) = segments.next().await {
+            let mut events = Vec::new();
+            for entry in entries? {
+                if let Some(Content::Event(event)) = entry?.content
+                    && event.kv.as_ref().is_some_and(|kv| kv.key == key && kv.mod_revision <= segment.last)
+                {
+                    events.push(event);
+                }
+            }
+            events.reverse();
+            if visit(segment.began, events).is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Rebuilds the database of a moment. If an object cannot be used, other objects are tried.
     ///
     /// # Errors
     /// [`Error::Unreachable`] names the object and the nearest moment. It never returns an earlier moment instead.
-    pub async fn rebuild(mut self, moment: Moment, history: Option<u64>) -> Result<Rebuilt> {
-        let goal = self.goal(moment, history)?;
+    /// [`Error::SeveralHistories`] asks for [`Backup::choose`].
+    pub async fn rebuild(mut self, moment: Moment) -> Result<Rebuilt> {
+        if moment == Moment::Newest {
+            self.choose_only_history()?;
+        }
+        let goal = self.goal(moment)?;
         self.check_unique(&goal).await?;
+        let purpose = Purpose::Restore { seen_revision: self.seen_revision };
         let mut failure: Option<Error> = None;
         loop {
             let Some(plan) = self.catalog.plan(&goal) else {
                 let problem = failure.map_or_else(|| self.catalog.problem(&goal), |failure| failure.to_string());
                 return Err(Error::Unreachable { problem, nearest: self.catalog.nearest(&goal) });
             };
-            let error = match self.replay(plan, moment).await.and_then(|replay| replay.finish(self.warn)) {
+            let error = match self.replay(plan, moment).await.and_then(|replay| replay.finish(purpose, self.warn)) {
                 Ok(rebuilt) => {
                     failure.inspect(|failure| (self.warn)(format!("{failure}; other objects were used instead")));
+                    self.warn_of_other_histories(rebuilt.history);
                     return Ok(rebuilt);
                 }
                 Err(error) => error,
@@ -105,7 +168,7 @@ impl<'a> Backup<'a> {
         }
     }
 
-    /// Fails with [`Error::Ambiguous`] if the goal names different data.
+    /// Fails if the goal names different data.
     async fn check_unique(&self, goal: &Goal) -> Result<()> {
         let (branches, mut digests) = (self.catalog.check_unique(goal)?, HashSet::new());
         for branch in &branches {
@@ -128,21 +191,26 @@ impl<'a> Backup<'a> {
         Ok(())
     }
 
-    fn goal(&self, moment: Moment, history: Option<u64>) -> Result<Goal> {
-        let Some(goal) = self.catalog.goal(moment, history) else {
-            let problem = match (history, self.catalog.incomplete.first()) {
-                (None, Some(object)) => object.incomplete(),
-                _ => format!("there is no history {:x}", history.unwrap_or_default()),
-            };
-            return Err(Error::Unreachable { problem, nearest: "`quorate backup list` shows what can be restored".into() });
-        };
-        let has_others = self.catalog.objects().any(|object| Some(object.run.history) != goal.history);
-        if moment == Moment::Newest && history.is_none() && has_others && self.catalog.objects().any(is_from_future) {
-            let problem = "a wrong clock hides which history is the newest".into();
-            return Err(Error::Unreachable { problem, nearest: "choose one of `quorate backup list` with --history".into() });
+    /// Warns that the backup has further histories, unless one was chosen. They may have had the moment before a prune.
+    fn warn_of_other_histories(&self, used: u64) {
+        let histories = self.catalog.distinct_histories();
+        if histories.len() > 1 {
+            for other in histories.iter().filter(|history| history.id != used) {
+                (self.warn)(format!("the backup has another history, which lacks this moment: {other}"));
+            }
         }
+    }
+
+    /// The error for a backup whose objects all have a wrong size.
+    pub(crate) fn nothing_complete(&self) -> Error {
+        let problem = self.catalog.incomplete.first().map_or_else(|| "no object is complete".into(), Object::incomplete);
+        Error::Unreachable { problem, nearest: "no moment can be restored".into() }
+    }
+
+    fn goal(&self, moment: Moment) -> Result<Goal> {
+        let goal = self.catalog.goal(moment).ok_or_else(|| self.nothing_complete())?;
         let newest = self.catalog.objects().map(|object| object.ended).max();
-        let is_later = |object: &&Object| Some(object.ended) > newest && history.is_none_or(|id| id == object.run.history);
+        let is_later = |object: &&Object| Some(object.ended) > newest;
         if let Some(object) = self.catalog.incomplete.iter().find(is_later).filter(|_| moment == Moment::Newest) {
             if self.store.is_atomic() {
                 return Err(Error::Unreachable { problem: object.incomplete(), nearest: self.catalog.nearest(&goal) });
@@ -192,95 +260,12 @@ impl<'a> Backup<'a> {
         Ok(replay)
     }
 
-    /// Reads all objects, and compares the rebuilt data with the hashes that the cluster has reported.
-    ///
-    /// # Errors
-    /// If the store fails or a key is wrong. Damage is part of the result.
-    pub async fn verify(&self) -> Result<Verified> {
-        let catalog = &self.catalog;
-        let (objects, bytes) = (catalog.objects().count(), catalog.objects().map(|object| object.bytes).sum());
-        let (mut verified, mut read) = (Verified { objects, bytes, ..Verified::default() }, HashSet::new());
-        self.bytes.set((0, bytes));
-        for snapshot in &catalog.snapshots {
-            let checked = self.verify_chain(snapshot, &mut read, &mut verified).await;
-            if checked.is_err() && !Catalog::read(&self.store).await?.snapshots.contains(snapshot) {
-                (self.warn)(format!("{snapshot} was pruned meanwhile"));
-                continue;
-            }
-            verified.note(checked)?;
-            verified.problems.extend(catalog.missing_segment(snapshot));
-        }
-        let rest = catalog.segments.iter().filter(|segment| !read.contains(&(segment.run.id, segment.number, segment.attempt)));
-        // A killed prune leaves such segments too, so they are no damage.
-        let lost = rest
-            .clone()
-            .filter(|it| it.first <= it.last && !catalog.segment(it.run.id, it.number).is_some_and(|twin| twin != *it));
-        if let Some((from, to)) = lost.clone().map(|segment| segment.first).min().zip(lost.map(|segment| segment.last).max()) {
-            (self.warn)(format!(
-                "segments with revisions between {from} and {to} are on no snapshot's own chain; `backup list` shows what is certain"
-            ));
-        }
-        let mut rest = pin!(self.segments(rest));
-        while let Some((_, entries)) = rest.next().await {
-            // A segment that was listed is missing now only if it was pruned.
-            if !matches!(&entries, Err(Error::Damaged { problem, .. }) if problem == MISSING) {
-                verified.note(entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))))?;
-            }
-        }
-        for object in &catalog.incomplete {
-            if self.store.is_atomic() { verified.problems.push(object.incomplete()) } else { (self.warn)(object.incomplete()) }
-        }
-        match catalog.goal(Moment::Newest, None) {
-            Some(goal) if catalog.plan(&goal).is_none() && verified.problems.is_empty() => {
-                verified.problems.push(catalog.problem(&goal));
-            }
-            None => verified.problems.push("no object is complete".into()),
-            _ => {}
-        }
-        verified.problems.sort();
-        verified.problems.dedup();
-        Ok(verified)
-    }
-
-    /// Rebuilds the data from a snapshot up to the next one, and compares its hashes.
-    async fn verify_chain(&self, snapshot: &Object, read: &mut HashSet<(u64, u64, u32)>, verified: &mut Verified) -> Result<()> {
-        let mut replay = Replay::begin(*snapshot, self.snapshot(snapshot).await?, Moment::Newest)?;
-        let mut segments = pin!(self.segments(self.catalog.chain(snapshot)));
-        let mut end = None;
-        while let Some((segment, entries)) = segments.next().await {
-            read.insert((segment.run.id, segment.number, segment.attempt));
-            replay.apply(segment, entries?)?;
-            let is_next =
-                |next: &&Object| (next.run.id, next.number) == (segment.run.id, segment.number) && next.number > snapshot.number;
-            end = end.or(self.catalog.snapshots.iter().find(is_next));
-            if end.is_some_and(|next| next.last <= segment.last) {
-                break;
-            }
-        }
-        let hashes = replay.hashes();
-        let database = Database::open(replay.finish(&drop)?.file).map_err(|error| snapshot.damaged(error))?;
-        for recorded in hashes.values() {
-            let hash =
-                hash_of_file(&database, recorded.revision, recorded.compact_revision).map_err(|error| snapshot.damaged(error))?;
-            if hash == recorded.hash {
-                (verified.hashes, verified.hashed_revision) =
-                    (verified.hashes + 1, verified.hashed_revision.max(recorded.revision));
-            } else {
-                let (revision, reported) = (recorded.revision, recorded.hash);
-                verified.problems.push(format!(
-                    "revision {revision} after {snapshot} has the hash {hash}, but the cluster reported {reported}"
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    async fn snapshot(&self, object: &Object) -> Result<Snapshot> {
+    pub(crate) async fn snapshot(&self, object: &Object) -> Result<Snapshot> {
         Snapshot::unpack(object, self.download(object, scratch_file()?).await?, &self.keys)
     }
 
     /// Downloads segments ahead, and yields their entries in order.
-    fn segments<'s>(
+    pub(crate) fn segments<'s>(
         &'s self,
         segments: impl Iterator<Item = &'s Object>,
     ) -> impl Stream<Item = (&'s Object, Result<impl Iterator<Item = Result<Entry>>>)> {
@@ -293,6 +278,7 @@ impl<'a> Backup<'a> {
     }
 
     async fn download<F: Write + Seek>(&self, object: &Object, mut to: F) -> Result<F> {
+        self.keys.check_encrypted(object)?;
         let count = |bytes: u64| {
             let (done, planned) = self.bytes.get();
             self.bytes.set((done + bytes, planned));
@@ -304,17 +290,6 @@ impl<'a> Backup<'a> {
         }
         to.rewind()?;
         Ok(to)
-    }
-}
-
-impl Verified {
-    /// Records damage, and passes other errors on.
-    fn note(&mut self, result: Result<()>) -> Result<()> {
-        match result {
-            Err(error @ Error::Damaged { .. }) => self.problems.push(error.to_string()),
-            other => other?,
-        }
-        Ok(())
     }
 }
 

@@ -1,6 +1,6 @@
 //! Applies the entries of a chain to its snapshot, up to a moment.
 //!
-//! Events are taken up to the moment. Leases and users are those of the first poll after it, so that
+//! Events are taken up to the moment. Leases, users and prefix quotas are those of the first poll after it, so that
 //! what was removed before the moment stays removed. Later entries only add missing TTLs and passwords.
 
 use std::{
@@ -15,7 +15,7 @@ use quorate_proto::{
     authpb::User,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use quorate_state::etcd::{AddRecord, EtcdFileError, Unversioned, Users, advance, for_each_record};
+use quorate_state::etcd::{AddRecord, EtcdFileError, Survivors, Unversioned, Users, advance, for_each_record};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
     revision::Revision,
@@ -41,8 +41,19 @@ pub struct Rebuilt {
     pub revision: i64,
     pub time: Millis,
     pub history: u64,
+    /// The highest revision in any history of the backup. The file has it too.
+    pub seen_revision: i64,
     /// The TTL of each lease, in seconds.
     pub leases: BTreeMap<i64, i64>,
+}
+
+/// What a database is rebuilt for.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    /// It lacks the compacted records. Clients have seen the revisions up to this one.
+    Restore { seen_revision: i64 },
+    /// It has all records, because a hash may be from before the last compaction.
+    Verify,
 }
 
 pub(crate) struct Replay {
@@ -115,15 +126,12 @@ impl Replay {
             match content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))? {
                 Content::Event(event) => self.event(event, time, segment)?,
                 Content::Poll(poll) => self.poll(poll, time),
-                // An older hash covers records that the snapshot no longer has.
-                Content::Hash(hash) if hash.revision >= self.base.last && hash.compact_revision >= self.base_compact => {
-                    self.hashes.push(hash);
-                }
+                Content::Hash(hash) => self.add_hash(hash),
                 Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => {
                     let earlier = std::mem::replace(&mut self.passwords, users).users;
                     self.earlier_users.extend(earlier.into_iter().map(|user| (user.name.clone(), user)));
                 }
-                Content::Hash(_) | Content::Passwords(_) => {}
+                Content::Passwords(_) => {}
             }
         }
         // The last revisions may have changed no key.
@@ -179,6 +187,9 @@ impl Replay {
         if let Some(users) = poll.users {
             self.state.users = users;
         }
+        if let Some(listed) = poll.quotas {
+            self.state.quotas = Some(listed.quotas);
+        }
         self.has_all_ttls = !poll.is_partial;
         self.is_polled = match self.moment {
             Moment::Revision(revision) => poll.revision >= revision && time >= self.base.ended,
@@ -187,9 +198,18 @@ impl Replay {
         };
     }
 
+    /// Notes a hash to compare, unless it covers records that the snapshot no longer has.
+    pub(crate) fn add_hash(&mut self, hash: Hash) {
+        if hash.revision >= self.base.last && hash.compact_revision >= self.base_compact {
+            self.hashes.push(hash);
+        }
+    }
+
     /// Returns the last hash that is reached for each compact revision. It covers the records of the earlier ones.
     pub(crate) fn hashes(&self) -> BTreeMap<i64, Hash> {
-        self.hashes.iter().filter(|hash| hash.revision <= self.revision).map(|hash| (hash.compact_revision, *hash)).collect()
+        let mut reached: Vec<_> = self.hashes.iter().filter(|hash| hash.revision <= self.revision).collect();
+        reached.sort_by_key(|hash| hash.revision);
+        reached.into_iter().map(|hash| (hash.compact_revision, *hash)).collect()
     }
 
     fn lacks_passwords(&self) -> bool {
@@ -197,7 +217,7 @@ impl Replay {
     }
 
     /// Writes the database. `warn` is told what is not exact.
-    pub(crate) fn finish(mut self, warn: &dyn Fn(String)) -> Result<Rebuilt> {
+    pub(crate) fn finish(mut self, purpose: Purpose, warn: &dyn Fn(String)) -> Result<Rebuilt> {
         if let Moment::Revision(revision) = self.moment {
             self.revision = revision;
         }
@@ -207,18 +227,32 @@ impl Replay {
         self.settle_leases(warn);
         self.settle_users(warn);
         self.state.compact_revision = self.state.compact_revision.min(self.revision);
+        let swept_to = match purpose {
+            Purpose::Restore { seen_revision } => {
+                self.state.seen_revision = seen_revision;
+                self.state.compact_revision
+            }
+            Purpose::Verify => 0,
+        };
         let events = self.events.into_inner().map_err(io::Error::from)?;
         let later = |add: &mut AddRecord<'_>| records(&events, self.event_bytes, add);
         let fill = |file: &mut dyn Buckets| advance(&self.snapshot.database, later, self.revision, &self.state, file);
         let file = scratch_file()?;
         let mut writer = BufWriter::with_capacity(1 << 18, DigestWriter::new(&file));
-        measure(fill).and_then(|bytes| write(&mut writer, bytes, fill)).map_err(|error| match error {
+        write_swept(&mut writer, swept_to, &fill).map_err(|error| match error {
             EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
             error => self.base.damaged(error),
         })?;
         let digest = writer.into_inner().map_err(io::Error::from)?.digest();
         (&file).write_all(&digest)?;
-        Ok(Rebuilt { file, revision: self.revision, time: self.time, history: self.base.run.history, leases: self.state.leases })
+        Ok(Rebuilt {
+            file,
+            revision: self.revision,
+            time: self.time,
+            history: self.base.run.history,
+            seen_revision: self.state.seen_revision,
+            leases: self.state.leases,
+        })
     }
 
     /// Gives each lease its TTL. The lease of a key exists, even if it ended before the poll.
@@ -253,6 +287,16 @@ impl Replay {
             }
         }
     }
+}
+
+/// Adds the rows of a database to a file. It can be called several times.
+type Fill<'a> = dyn Fn(&mut dyn Buckets) -> Result<(), EtcdFileError> + 'a;
+
+/// Writes a database without the records that a compaction at `compact_revision` deletes.
+fn write_swept(to: &mut dyn Write, compact_revision: i64, fill: &Fill<'_>) -> Result<(), EtcdFileError> {
+    let survivors = Survivors::find(compact_revision, fill)?;
+    let swept = |file: &mut dyn Buckets| fill(&mut survivors.filter(file));
+    write(to, measure(swept)?, swept)
 }
 
 fn attach(attached: &mut HashMap<Bytes, i64>, key: &[u8], lease: i64) {

@@ -9,7 +9,7 @@
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 
 use prost::Message;
-use quorate_proto::mvccpb::Event;
+use quorate_proto::{mvccpb::Event, storage::Quotas};
 use quorate_state::etcd::Users;
 
 use crate::{
@@ -65,6 +65,9 @@ pub struct Poll {
     /// The users without their passwords, if they have changed.
     #[prost(message, optional, tag = "7")]
     pub users: Option<Users>,
+    /// The limits of all prefix quotas, if they have changed. etcd has none.
+    #[prost(message, optional, tag = "10")]
+    pub quotas: Option<Quotas>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Message)]

@@ -9,6 +9,7 @@ use super::{
     catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, StretchKind},
     encryption::{PublicKeys, SecretKeys},
     error::Error,
+    history::History,
     object::{Millis, Object, Run},
     reader::Backup,
     recorder::{EventDigest, Recorder},
@@ -23,7 +24,7 @@ fn catalog(objects: impl IntoIterator<Item = Object>) -> Catalog {
 }
 
 fn is_restorable(catalog: &Catalog, time: Millis) -> bool {
-    catalog.goal(Moment::Time(time), None).is_some_and(|goal| catalog.plan(&goal).is_some())
+    catalog.goal(Moment::Time(time)).is_some_and(|goal| catalog.plan(&goal).is_some())
 }
 
 /// Processes that start, fork, take snapshots and die. The revision is the time.
@@ -72,6 +73,52 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
 }
 
 #[test]
+fn prune_keeps_the_last_moment_of_each_history_that_no_other_continues() {
+    let can_restore_end = |catalog: &Catalog, history: &History| {
+        let mut catalog = catalog.clone();
+        catalog.keep_history(history.id);
+        is_restorable(&catalog, history.times[1])
+    };
+    let mut ended = 0;
+    for seed in 0..300 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let objects = random_backup(&mut random);
+        let before = catalog(objects.clone());
+        let unneeded: Vec<_> = before.unneeded(random.random_range(50..1000)).copied().collect();
+        let after = catalog(objects.into_iter().filter(|object| !unneeded.contains(object)));
+        for history in before.distinct_histories().iter().filter(|history| can_restore_end(&before, history)) {
+            assert!(can_restore_end(&after, history), "seed {seed}, history {}", history.id);
+            ended += usize::from(history.times[1] < 50);
+        }
+    }
+    assert!(ended > 10, "{ended}");
+}
+
+#[test]
+fn history_is_continued_only_by_one_that_followed_the_same_cluster_at_the_same_time() {
+    let first = run(Run { id: 1, history: 1, ..Run::default() }, &[(2, 10), (3, 20)]);
+    let second = Run { id: 2, history: 2, ..Run::default() };
+    let beside = run(second, &[(2, 11), (3, 21), (4, 30)]);
+    let changed = |change: fn(Object) -> Object| beside.iter().copied().map(change).collect::<Vec<_>>();
+    for (case, other, is_continued) in [
+        ("beside it", beside.clone(), true),
+        ("after it", run(second, &[(2, 21), (3, 22), (4, 30)]), false),
+        ("at other revisions", run(second, &[(8, 11), (9, 21)]), false),
+        ("at its revision much later", run(second, &[(1, 11), (3, 9000), (4, 9001)]), false),
+        ("without a snapshot", beside[1..].to_vec(), false),
+        ("with other events", changed(|object| Object { digest: 1, ..object }), false),
+        ("with another cluster id", changed(|object| Object { run: Run { cluster: 1, ..object.run }, ..object }), false),
+        ("encrypted", changed(|object| Object { is_encrypted: true, ..object }), false),
+    ] {
+        let catalog = catalog([first.clone(), other].concat());
+        assert_eq!(catalog.distinct_histories().len() == 1, is_continued, "{case}");
+    }
+    let later = Object { is_snapshot: true, ..beside[3] };
+    let catalog = catalog([first.clone(), beside, vec![later]].concat());
+    assert_eq!(catalog.unneeded(100).filter(|object| object.run.history == 1).count(), first.len());
+}
+
+#[test]
 fn list_shows_exactly_the_times_that_can_be_restored() {
     for seed in 0..200 {
         let mut random = StdRng::seed_from_u64(seed);
@@ -101,7 +148,7 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
     let first = Run { id: 1, history: 1, ..Run::default() };
     let is_unique = |objects: &[Object], revision| {
         let catalog = catalog(objects.iter().copied());
-        catalog.check_unique(&catalog.goal(Moment::Revision(revision), None).unwrap()).is_ok_and(|rivals| rivals.is_empty())
+        catalog.check_unique(&catalog.goal(Moment::Revision(revision)).unwrap()).is_ok_and(|rivals| rivals.is_empty())
     };
     let (old, other) = (run(first, &[(2, 10), (3, 20), (4, 30)]), Run { id: 2, history: 2, ..first });
     assert!(is_unique(&[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(), 3));
@@ -116,7 +163,7 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
     assert!(is_unique(&[run(first, &[(2, 10), (3, 15)]), forked].concat(), 3));
     assert!(!is_unique(&branches, 3));
     let catalog = catalog(branches);
-    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest, None).unwrap()).unwrap().snapshot.run, first);
+    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest).unwrap()).unwrap().snapshot.run, first);
 }
 
 #[test]
@@ -145,7 +192,7 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(is_restorable(&catalog, 3000) && !is_restorable(&catalog, 4001) && is_restorable(&catalog, 20_000));
-    assert!(catalog.problem(&catalog.goal(Moment::Time(4001), None).unwrap()).ends_with("the revisions from 3 to 9"));
+    assert!(catalog.problem(&catalog.goal(Moment::Time(4001)).unwrap()).ends_with("the revisions from 3 to 9"));
     assert_eq!(catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next().unwrap().last, 3);
 }
 
@@ -259,7 +306,7 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
     for revision in 2..=6 {
         let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {}).await.unwrap();
         // There is no snapshot, so a unique revision gets another error.
-        let error = backup.rebuild(Moment::Revision(revision), None).await.err().unwrap();
+        let error = backup.rebuild(Moment::Revision(revision)).await.err().unwrap();
         assert_eq!(matches!(error, Error::Ambiguous(_)), revision >= 5, "{revision}: {error}");
     }
 }

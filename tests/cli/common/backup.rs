@@ -16,6 +16,9 @@ use tokio::process::{Child, Command};
 
 use super::{command, environment::cluster_dir, migration::text, wait_for, wait_until};
 
+/// Flags of `backup run` with which it deletes objects within seconds.
+pub const QUICK_PRUNES: &[&str] = &["--keep=2s", "--snapshot-every=1s"];
+
 /// The place of a backup, and its keys.
 pub struct Backup {
     pub url: String,
@@ -91,6 +94,13 @@ impl Backup {
         self.list().await.iter().map(|row| row["state"].as_str().unwrap().to_owned()).collect()
     }
 
+    /// The ids of the histories that can be restored, oldest first.
+    pub async fn histories(&self) -> Vec<String> {
+        let mut ids: Vec<_> = self.list().await.iter().filter_map(|row| Some(row["history"].as_str()?.to_owned())).collect();
+        ids.dedup();
+        ids
+    }
+
     /// Waits until the newest row of the list has a revision, and returns its time.
     pub async fn reaches(&self, revision: i64) -> String {
         wait_for(&format!("the backup has revision {revision}"), async || {
@@ -150,8 +160,13 @@ impl Process {
         let has_now = |row: &Value| row["state"] == "complete" && row["to"].as_str() > Some(&now);
         wait_until("the backup has the present", async || backup.list().await.iter().any(has_now)).await;
         self.signal(Signal::TERM);
-        assert!(wait_for("the backup stops", async || self.child.try_wait().unwrap()).await.success(), "{}", self.log());
+        assert_eq!(self.exit_code().await, Some(0), "{}", self.log());
         self.log()
+    }
+
+    /// Waits until it has ended.
+    pub async fn exit_code(&mut self) -> Option<i32> {
+        wait_for("the backup stops", async || self.child.try_wait().unwrap()).await.code()
     }
 
     pub async fn kill(mut self) {

@@ -143,6 +143,14 @@ impl Cluster {
         Ok(())
     }
 
+    /// Kills all members, and deletes their data.
+    pub fn lose_all_disks(&mut self) {
+        for member in &mut self.members {
+            member.kill();
+            std::fs::remove_dir_all(&member.data_dir).expect("the data directory can be removed");
+        }
+    }
+
     /// The temporary directory, which is removed with the cluster.
     pub fn dir(&self) -> &Path {
         self.dir.path()

@@ -57,6 +57,8 @@ pub(super) struct Follower<'a> {
 enum End {
     /// The next connection may continue.
     Cluster(CliError),
+    /// No endpoint serves the cluster. Another cluster may have replaced it.
+    Unreachable(CliError),
     /// The next revision is not available.
     History(String),
     /// A temporary file has failed.
@@ -69,34 +71,41 @@ struct Session {
     changes: Changes,
     /// Revisions up to this one may lack events. Only Quorate makes revisions that change no key.
     may_skip_to: i64,
+    /// Whether the member is Quorate. etcd applies no write while it answers `HashKV`, so it is never asked.
+    is_quorate: bool,
 }
 
 impl Follower<'_> {
-    /// Follows until `stop_at`.
+    /// Follows until `stop_at`, and returns whether it has read all changes up to that time.
     ///
     /// # Errors
     /// If the first connection fails, or a temporary file does.
-    pub(super) async fn run(&mut self) -> Result<(), CliError> {
+    pub(super) async fn run(&mut self) -> Result<bool, CliError> {
         let (mut has_followed, mut pause) = (false, RECONNECT_PAUSE);
         loop {
             let began = Instant::now();
-            let Err(end) = self.follow(&mut has_followed).await else { return Ok(()) };
+            let Err(end) = self.follow(&mut has_followed).await else { return Ok(true) };
             match end {
                 End::Fatal(error) => return Err(error.into()),
-                End::Cluster(error) if !has_followed => return Err(error),
+                End::Cluster(error) | End::Unreachable(error) if !has_followed => return Err(error),
+                End::Unreachable(error) => {
+                    self.uploads.metrics.failed(format_args!("nothing is saved, because the cluster does not answer: {error}"));
+                    self.client.fail_over(&error.to_string());
+                    self.client.forget_cluster();
+                }
                 End::Cluster(error) => {
                     self.uploads.metrics.failed(format_args!("the connection has ended: {error}"));
                     self.client.fail_over(&error.to_string());
                     self.seal().await?;
                 }
                 End::History(reason) => {
-                    note(format_args!("{reason}; a new history begins"));
+                    note(format_args!("{reason}; a new history begins, and the last moment of the old one is kept"));
                     self.seal().await?;
                     self.recorder = None;
                 }
             }
             if self.stop_at.get().is_some() {
-                return Ok(());
+                return Ok(false);
             }
             pause = if began.elapsed() > SILENCE_MAX { RECONNECT_PAUSE } else { RECONNECT_PAUSE_MAX.min(pause * 2) };
             sleep(pause).await;
@@ -114,8 +123,8 @@ impl Follower<'_> {
 
     async fn follow(&mut self, has_followed: &mut bool) -> Result<(), End> {
         let mut polls = pin!(polls(self.client, self.stop_at).fuse());
-        let first = polls.select_next_some().await?;
-        let Session { connection, mut changes, may_skip_to } = Box::pin(self.connect(&first)).await?;
+        let first = polls.select_next_some().await.map_err(|error| End::Unreachable(error.into()))?;
+        let Session { connection, mut changes, may_skip_to, is_quorate } = Box::pin(self.connect(&first)).await?;
         *has_followed = true;
         let (mut hashes, mut downloading) = (pin!(hashes(&connection).fuse()), pin!(Fuse::terminated()));
         let (mut ticks, mut pace) = (interval(TICK), Pace::new());
@@ -150,7 +159,7 @@ impl Follower<'_> {
                     (known, polled_at) = (last.max(polled.poll.revision), if polled.has_listed_leases { polled.began } else { polled_at });
                     self.record_poll(polled, &mut pace)?;
                 }
-                hash = hashes.select_next_some() => recorder.hash(hash)?,
+                hash = hashes.select_next_some(), if is_quorate => recorder.hash(hash)?,
                 downloaded = &mut downloading => match downloaded {
                     Ok(downloaded) => {
                         self.schedule.succeeded(&downloaded);
@@ -195,7 +204,8 @@ impl Follower<'_> {
     }
 
     fn record_poll(&mut self, Polled { poll, time, .. }: Polled, pace: &mut Pace) -> Result<(), End> {
-        pace.has_news |= !poll.leases.is_empty() || !poll.ended_leases.is_empty() || poll.users.is_some();
+        pace.has_news |=
+            !poll.leases.is_empty() || !poll.ended_leases.is_empty() || poll.users.is_some() || poll.quotas.is_some();
         pace.has_news |= std::mem::replace(&mut pace.revisions, (poll.revision, poll.compact_revision)) != pace.revisions;
         pace.polled = Some(Instant::now());
         if let Some(users) = &poll.users {
@@ -208,12 +218,13 @@ impl Follower<'_> {
     async fn connect(&mut self, first: &Polled) -> Result<Session, End> {
         let connection = self.client.connection(self.client.deadline()).await?;
         let status = within(connection.clone().maintenance().status(StatusRequest {})).await?;
-        let may_skip_to = if status.metadata().contains_key(QUORATE) { i64::MAX } else { 0 };
+        let is_quorate = status.metadata().contains_key(QUORATE);
+        let may_skip_to = if is_quorate { i64::MAX } else { 0 };
         if let Some(recorder) = &mut self.recorder {
             let changes = check_history(&connection, recorder, first, &self.keys).await?;
             recorder.reconnect(first.time);
             note(format_args!("the backup continues after revision {}", recorder.place().last));
-            return Ok(Session { connection, changes, may_skip_to });
+            return Ok(Session { connection, changes, may_skip_to, is_quorate });
         }
         let after = (first.poll.revision - OVERLAP_REVISIONS).max(first.poll.compact_revision - 1).max(1);
         let changes = within(Changes::open(&connection, after + 1)).await?;
@@ -222,7 +233,7 @@ impl Follower<'_> {
         self.uploads.metrics.forget_snapshot();
         note(format_args!("following cluster {:x} from revision {}", first.cluster, first.poll.revision));
         // The snapshot has these revisions anyway.
-        Ok(Session { connection, changes, may_skip_to: may_skip_to.max(first.poll.revision) })
+        Ok(Session { connection, changes, may_skip_to: may_skip_to.max(first.poll.revision), is_quorate })
     }
 
     /// Seals the open segment. It waits while the queue is full, and the watch waits with it.

@@ -27,10 +27,9 @@ use quorate_backup::{Catalog, PublicKeys, Recorder, now, scratch_file};
 use tokio::time::timeout;
 
 use crate::cmd::support::{
-    backup::{open_store, restrict_new_files},
+    backup::{open_store, parse_period, restrict_new_files},
     context::Context,
     error::{CliError, Kind, note},
-    gotext::parse_duration,
     proxy::listener::Listener,
     signals::Signals,
 };
@@ -56,30 +55,37 @@ pub(crate) struct Args {
     #[arg(long, value_name = "KEY")]
     recipient: Vec<String>,
 
-    /// Keep the moments of this period, such as 36h or 7d, and delete what only older ones need
-    #[arg(long, value_name = "DURATION", default_value = "3d", value_parser = period)]
+    /// Keep the moments of this period, such as 36h or 7d, and the last moment of each history; delete the rest
+    #[arg(long, value_name = "DURATION", default_value = "3d", value_parser = parse_period)]
     keep: Duration,
 
     /// Take a new snapshot when the last one is this old
-    #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = period)]
+    #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = parse_period)]
     snapshot_every: Duration,
 
     /// Take a new snapshot after this many bytes of changes; by default the size of the last snapshot, and at least 256 MiB
     #[arg(long, value_name = "SIZE")]
     snapshot_after: Option<ByteSize>,
 
-    /// Serve metrics for Prometheus at this address, such as :2382
+    /// Serve /metrics for Prometheus and /health at this address, such as :2382
     #[arg(long, value_name = "HOST:PORT")]
     metrics_addr: Option<String>,
 }
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (client, keys) = (context.session()?.client, PublicKeys::parse(&self.recipient)?);
+        let client = context.session()?.client;
+        let keys = PublicKeys::parse(&self.recipient)?;
         scratch_file()?;
         restrict_new_files();
         let store = open_store(&self.url, true)?;
-        let recorder = Recorder::resume(keys.clone(), Catalog::read(&store).await?.newest_segments(now()), now());
+        let catalog = Catalog::read(&store).await?;
+        self.check_encryption(&catalog)?;
+        let recorder = Recorder::resume(keys.clone(), catalog.newest_segments(now()), now());
+        drop(catalog);
+        if let Some(recorder) = &recorder {
+            client.prefer_cluster(recorder.cluster()).await;
+        }
         let uploads = Uploads::start(store, self.keep);
         let metrics = async {
             let Some(address) = &self.metrics_addr else { return std::future::pending().await };
@@ -98,23 +104,26 @@ impl Args {
             // A second signal ends the wait early.
             drop(timeout(STOP_WITHIN, signals.wait()).await);
         };
-        tokio::select! {
+        let has_all_changes = tokio::select! {
             biased;
             failed = metrics => return failed.map_err(|error| CliError::caused(Kind::General, error)),
             ended = Box::pin(follower.run()) => ended?,
-            () = stop => note("Warning: the backup stops before it has read the newest changes"),
-        }
-        let unsent = || CliError::new(Kind::General, "the last changes are not uploaded; the next start reads them again");
+            () = stop => false,
+        };
+        let unsaved = || CliError::new(Kind::General, "the last changes are not saved; the next start reads them again");
         tokio::select! {
-            finished = timeout(STOP_WITHIN, follower.finish()) => finished.map_err(|_| unsent())?,
-            () = signals.wait() => Err(unsent()),
+            finished = timeout(STOP_WITHIN, follower.finish()) => finished.map_err(|_| unsaved())??,
+            () = signals.wait() => return Err(unsaved()),
         }
+        if has_all_changes { Ok(()) } else { Err(unsaved()) }
     }
-}
 
-/// Parses a duration of at least a second. It may be a number of days.
-fn period(text: &str) -> Result<Duration, String> {
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
-    let period = days.map_or_else(|| parse_duration(text), |days| Ok(Duration::from_hours(24 * u64::from(days))))?;
-    if period < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(period) }
+    /// Refuses to add plain objects to an encrypted backup. The flag has probably been lost.
+    fn check_encryption(&self, catalog: &Catalog) -> Result<(), CliError> {
+        if self.recipient.is_empty() && catalog.histories().last().is_some_and(|newest| newest.is_encrypted) {
+            let error = CliError::bad_args(format!("the backup in {} is encrypted, but --recipient is not given", self.url));
+            return Err(error.hint("Give --recipient, or use another URL for a backup that is not encrypted."));
+        }
+        Ok(())
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads what a watch does not show: leases, users, the compact revision, and hashes.
+//! Reads what a watch does not show: leases, users, prefix quotas, the compact revision, and hashes.
 
 use std::{cell::Cell, collections::HashSet, time::Duration};
 
@@ -10,8 +10,10 @@ use quorate_proto::{
         AuthRoleGetRequest, AuthRoleListRequest, AuthStatusRequest, AuthUserGetRequest, AuthUserListRequest, HashKvRequest,
         LeaseLeasesRequest, LeaseTimeToLiveRequest, RangeRequest,
     },
+    storage::{ListQuotasRequest, Quota, Quotas},
 };
 use tokio::time::{Instant, sleep, sleep_until};
+use tonic::Code;
 
 use crate::cmd::support::{
     client::{Client, Connection, RpcError, call},
@@ -52,6 +54,8 @@ struct Poller<'c> {
     list_leases_at: Instant,
     /// The status of authentication. Turning it on does not raise its revision.
     auth: Option<(u64, bool)>,
+    /// The limits of the prefix quotas; `None` before the first poll.
+    quotas: Option<Quotas>,
 }
 
 /// Sends a request that changes nothing.
@@ -64,8 +68,15 @@ macro_rules! ask {
 /// Polls once a second. The first poll has all leases and users, and the others have the changes.
 /// After a signal, the leases are listed however many there are.
 pub(super) fn polls(client: &Client, stop_at: &Cell<Option<Millis>>) -> impl Stream<Item = Result<Polled, RpcError>> {
-    let poller =
-        Poller { client, compact_revision: 0, leases: None, without_ttl: Vec::new(), list_leases_at: Instant::now(), auth: None };
+    let poller = Poller {
+        client,
+        compact_revision: 0,
+        leases: None,
+        without_ttl: Vec::new(),
+        list_leases_at: Instant::now(),
+        auth: None,
+        quotas: None,
+    };
     stream::unfold((poller, Instant::now()), move |(mut poller, at)| async move {
         sleep_until(at).await;
         if stop_at.get().is_some() {
@@ -106,6 +117,7 @@ impl Poller<'_> {
         }
         self.read_ttls(&mut poll).await?;
         poll.users = self.changed_users().await?;
+        poll.quotas = self.changed_quotas().await?;
         Ok(Polled { poll, cluster: header.cluster_id, has_listed_leases, began, time })
     }
 
@@ -155,6 +167,18 @@ impl Poller<'_> {
         }
         poll.is_partial |= !self.without_ttl.is_empty();
         Ok(())
+    }
+
+    async fn changed_quotas(&mut self) -> Result<Option<Quotas>, RpcError> {
+        let listed = match ask!(self.client, storage.list_quotas(ListQuotasRequest {})).await {
+            // The server is etcd.
+            Err(error) if error.code() == Code::Unimplemented => return Ok(None),
+            listed => listed?,
+        };
+        // A restore counts the usage again.
+        let limits = Quotas { quotas: listed.quotas.into_iter().map(|quota| Quota { keys: 0, bytes: 0, ..quota }).collect() };
+        let earlier = self.quotas.replace(limits.clone());
+        Ok(Some(limits).filter(|limits| earlier.as_ref() != Some(limits)))
     }
 
     async fn changed_users(&mut self) -> Result<Option<Users>, RpcError> {

@@ -25,6 +25,8 @@ const QUEUED_SEGMENTS_MAX: usize = 16;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 const PRUNE_INTERVAL_MAX: Duration = Duration::from_mins(15);
+/// `/health` fails if the newest uploaded moment is older. The alert `QuorateBackupIsOld` has the same limit.
+const HEALTHY_AGE_MILLIS_MAX: i64 = 120_000;
 
 /// The queues of uploads. Dropping them ends all work in the background.
 pub(super) struct Uploads {
@@ -40,6 +42,8 @@ pub(super) struct Metrics {
     segments: Progress,
     snapshots: Progress,
     failures: AtomicI64,
+    /// The histories that have ended, and whose last moment is kept.
+    ended_histories: AtomicI64,
     last_segment: Mutex<Option<Object>>,
     needs_snapshot: AtomicBool,
 }
@@ -147,6 +151,12 @@ async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Re
         metrics.forget_snapshot();
         metrics.needs_snapshot.store(true, Relaxed);
     }
+    let ended = catalog.distinct_histories().len().saturating_sub(1) as i64;
+    if metrics.ended_histories.swap(ended, Relaxed) < ended {
+        note(format_args!(
+            "ended histories that are kept: {ended}; `quorate backup list` shows them, and `backup remove` deletes one"
+        ));
+    }
     store.prune(&catalog, now() - keep.as_millis() as i64).await
 }
 
@@ -168,6 +178,11 @@ impl Metrics {
             if request.uri().path() == "/metrics" {
                 response.headers_mut().insert("content-type", http::HeaderValue::from_static("text/plain; version=0.0.4"));
                 *response.body_mut() = self.page();
+            } else if request.uri().path() == "/health" {
+                if let Some(problem) = self.problem() {
+                    *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+                    *response.body_mut() = format!("{problem}\n");
+                }
             } else {
                 *response.status_mut() = StatusCode::NOT_FOUND;
             }
@@ -179,8 +194,17 @@ impl Metrics {
         })
     }
 
+    /// Returns why the present data could not be restored, if that is so.
+    fn problem(&self) -> Option<&'static str> {
+        if self.snapshots.time.load(Relaxed) == 0 {
+            return Some("no snapshot of this history is saved yet");
+        }
+        let is_old = now() - self.segments.time.load(Relaxed) > HEALTHY_AGE_MILLIS_MAX;
+        is_old.then_some("no moment of the last 2 minutes is saved")
+    }
+
     fn page(&self) -> String {
-        let Self { segments, snapshots, failures, .. } = self;
+        let Self { segments, snapshots, failures, ended_histories, .. } = self;
         let seconds = |time: &AtomicI64| time.load(Relaxed) as f64 / 1000.0;
         let count = |number: &AtomicI64| number.load(Relaxed) as f64;
         let rows = [
@@ -188,6 +212,7 @@ impl Metrics {
             ("last_moment_timestamp_seconds", "The newest time in an uploaded segment", seconds(&segments.time)),
             ("last_snapshot_timestamp_seconds", "When the last uploaded snapshot was taken", seconds(&snapshots.time)),
             ("revision", "The newest revision in an uploaded segment", count(&segments.revision)),
+            ("ended_histories", "Histories whose last moment is kept until an operator removes it", count(ended_histories)),
             ("uploaded_bytes_total", "Bytes of uploaded objects", count(&segments.bytes) + count(&snapshots.bytes)),
             ("failures_total", "Failed connections, downloads, uploads and prunes", count(failures)),
         ];

@@ -48,6 +48,27 @@ impl Client {
         Some(connection)
     }
 
+    /// Connects to this cluster if one of its members has a leader. Otherwise the next connection may lead to any cluster.
+    pub(crate) async fn prefer_cluster(&self, cluster: u64) {
+        if !self.has_other_endpoints() {
+            return;
+        }
+        self.state.lock().cluster = Some(cluster);
+        let is_usable = match self.connect_once().await {
+            Some(connection) => matches!(timeout(SILENCE_MAX, connection.check_leader()).await, Ok(Ok(_))),
+            None => false,
+        };
+        if !is_usable {
+            self.reconnect(NO_LEADER);
+            self.forget_cluster();
+        }
+    }
+
+    /// Allows the next connection to lead to another cluster than the earlier ones.
+    pub(crate) fn forget_cluster(&self) {
+        self.state.lock().cluster = None;
+    }
+
     /// Waits until the member of a connection is unusable, and returns a new connection.
     pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
         self.fail_over(connection.until_unusable().await.message());

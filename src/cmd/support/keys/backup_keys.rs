@@ -14,15 +14,28 @@ use quorate_proto::mvccpb::KeyValue;
 use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
 pub(crate) struct BackupKeys {
-    /// The offset and length of each key's value, and its lease.
-    index: BTreeMap<Bytes, (u64, usize, i64)>,
+    index: BTreeMap<Bytes, Entry>,
     values: File,
     length: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Entry {
+    /// The place of the value in the temporary file.
+    offset: u64,
+    length: usize,
+    lease: i64,
+    create_revision: i64,
 }
 
 impl BackupKeys {
     /// Checks a backup, and reads the keys with a prefix as of its last revision.
     pub(crate) fn read(path: &Path, prefix: &[u8]) -> Result<Self, CliError> {
+        Self::read_matching(path, &|key| key.starts_with(prefix))
+    }
+
+    /// Like [`BackupKeys::read`], for the keys that `is_wanted` accepts.
+    pub(crate) fn read_matching(path: &Path, is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<Self, CliError> {
         backup::status(path).map_err(failure)?;
         let mut keys = Self {
             index: BTreeMap::new(),
@@ -31,7 +44,7 @@ impl BackupKeys {
         };
         let mut added = Ok(());
         let read = backup::records(path, |record| {
-            added = keys.add(record, prefix);
+            added = keys.add(record, is_wanted);
             added.is_ok()
         });
         added.and(read.map_err(failure)).map(|()| keys)
@@ -41,12 +54,12 @@ impl BackupKeys {
         self.index.keys()
     }
 
-    /// Returns a key with its value and lease.
+    /// Returns a key with its value, lease and create revision.
     pub(crate) fn get(&self, key: &Bytes) -> Result<Option<KeyValue>, CliError> {
-        let Some(&(offset, length, lease)) = self.index.get(key) else { return Ok(None) };
+        let Some(&Entry { offset, length, lease, create_revision }) = self.index.get(key) else { return Ok(None) };
         let mut value = vec![0; length];
         self.values.read_exact_at(&mut value, offset)?;
-        Ok(Some(KeyValue { key: key.clone(), value: value.into(), lease, ..Default::default() }))
+        Ok(Some(KeyValue { key: key.clone(), value: value.into(), lease, create_revision, ..Default::default() }))
     }
 
     /// Removes and returns the first key.
@@ -56,14 +69,16 @@ impl BackupKeys {
         first
     }
 
-    fn add(&mut self, record: &[u8], prefix: &[u8]) -> Result<(), CliError> {
+    fn add(&mut self, record: &[u8], is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<(), CliError> {
         let kv = KeyValue::decode(record).map_err(|error| CliError::caused(Kind::General, error))?;
         // The record of a deletion has only the key.
         if kv.version == 0 {
             self.index.remove(&kv.key);
-        } else if !kv.key.is_empty() && kv.key.starts_with(prefix) {
+        } else if !kv.key.is_empty() && is_wanted(&kv.key) {
             self.values.write_all_at(&kv.value, self.length)?;
-            self.index.insert(kv.key, (self.length, kv.value.len(), kv.lease));
+            let entry =
+                Entry { offset: self.length, length: kv.value.len(), lease: kv.lease, create_revision: kv.create_revision };
+            self.index.insert(kv.key, entry);
             self.length += kv.value.len() as u64;
         }
         Ok(())

@@ -3,7 +3,7 @@
 //! 1. Open the data and check it.
 //! 2. Mark the directory as unfinished. Servers refuse it from now on.
 //! 3. Import the database into a new state file, and apply the rest of the log if there is one.
-//! 4. Set members, revision and position in the log, sync the state and put it in use.
+//! 4. Set members, revision and position in the log, remove the alarms, sync the state and put it in use.
 //! 5. Start an empty log after it.
 //! 6. Write the identity, which completes the directory.
 //!
@@ -22,7 +22,8 @@ use crate::offline::{
 };
 use quorate_raft::LogPoint;
 use quorate_state::{
-    etcd::{Extensions, begin_etcd_mode, import},
+    alarm::{AlarmKind, Alarms},
+    etcd::{Extensions, begin_etcd_mode, import, seen_revision},
     mvcc::StoredRevisions,
 };
 use quorate_storage::backend::Backend;
@@ -30,6 +31,10 @@ use quorate_storage::{
     backend::{Durable, Lmdb, Table, table::meta},
     data_dir::DataDir,
 };
+
+/// How far a moment of a continuous backup is raised above the highest revision in that backup. Clients may have seen
+/// revisions that it lacks. etcd 3.7's guide to disaster recovery suggests this number, for a week of 1,500 writes a second.
+pub const REVISION_MARGIN: i64 = 1_000_000_000;
 
 /// Options of a restore.
 #[derive(Clone, Debug)]
@@ -42,20 +47,37 @@ pub struct Restore {
     pub bump_revision: i64,
     /// Whether to compact all history. It must be set exactly if `bump_revision` is not 0.
     pub mark_compacted: bool,
+    /// Whether a moment of a continuous backup keeps its revision and history without `bump_revision`. Otherwise it
+    /// is raised by [`REVISION_MARGIN`] above all revisions in that backup, and compacted.
+    pub keeps_revision: bool,
 }
 
-/// Creates the data directory, and returns its revision. `progress` is called with the bytes that
+/// The result of a restore.
+#[derive(Clone, Debug)]
+pub struct Restored {
+    /// The revision of the data.
+    pub data_revision: i64,
+    /// The revision of the new cluster.
+    pub revision: i64,
+    /// The highest revision that clients are known to have seen. Only a continuous backup records it.
+    pub seen_revision: Option<i64>,
+    /// The alarms of the old members, which were removed, with the ids of these members.
+    pub alarms: Vec<(AlarmKind, u64)>,
+}
+
+/// Creates the data directory. `progress` is called with the bytes that
 /// are imported, and the size of the database.
 ///
 /// # Errors
 /// If the source is damaged or in use, or the target is not empty or lacks space. No server starts
 /// on an incomplete directory.
-pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i64, BackupError> {
+pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<Restored, BackupError> {
     if (wanted.bump_revision != 0) != wanted.mark_compacted {
         return Err(BackupError::BumpAlone);
     }
     let etcd = EtcdMember::open(&wanted.from)?;
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
+    let seen_revision = seen_revision(&etcd.database).map_err(at(wanted.from.path()))?;
     let total = etcd.database.bytes();
     etcd.check_space(&wanted.to, 0)?;
     let dir = DataDir::begin_filling(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
@@ -66,22 +88,34 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<i
     if !etcd.entries.is_empty() {
         apply_log(&etcd, &state)?;
     }
-    let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
+    let data_revision = StoredRevisions::read(state.read()?.as_ref())?.current;
     // They are added last, so that they refuse no entry that etcd has accepted.
     extensions.add_to(&(state.clone() as _))?;
-    let bumped = revision.checked_add(wanted.bump_revision).filter(|_| wanted.bump_revision >= 0);
-    let revision = bumped.ok_or(RecoveryError::Bump { revision, bump: wanted.bump_revision })?;
+    let revision = wanted.new_revision(data_revision, seen_revision)?;
+    let alarms = Alarms::load(state.read()?.as_ref())?.iter().collect();
+    clear(state.as_ref(), Table::Alarm)?;
     let cluster = &wanted.cluster;
     // The log of an empty founder has one entry for each member. It must be behind, so that it gets a snapshot.
     let begin = LogPoint { index: cluster.members.len() as u64 + 1, term: 1 };
-    cluster.take_over(state.as_ref(), begin, revision, wanted.mark_compacted)?;
+    cluster.take_over(state.as_ref(), begin, revision, revision > data_revision)?;
     drop(state);
     file.sync_all().map_err(io_at(&path))?;
     dir.install_state(&path)?;
     start_log(&dir, begin, begin.term)?;
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
     dir.end_filling()?;
-    Ok(revision)
+    Ok(Restored { data_revision, revision, seen_revision, alarms })
+}
+
+impl Restore {
+    /// Returns the revision at which the new cluster begins.
+    fn new_revision(&self, data_revision: i64, seen_revision: Option<i64>) -> Result<i64, RecoveryError> {
+        let (revision, bump) = match seen_revision {
+            Some(seen) if self.bump_revision == 0 && !self.keeps_revision => (seen.max(data_revision), REVISION_MARGIN),
+            _ => (data_revision, self.bump_revision),
+        };
+        revision.checked_add(bump).filter(|_| bump >= 0).ok_or(RecoveryError::Bump { revision, bump })
+    }
 }
 
 /// Applies all entries, as if this member became the leader. The commit index in the log cannot be

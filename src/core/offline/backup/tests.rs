@@ -54,6 +54,7 @@ fn of_three(root: &Path, name: &str) -> Restore {
         cluster: NewCluster::of(name, &own.peer_urls, &initial_cluster, "token").unwrap(),
         bump_revision: 0,
         mark_compacted: false,
+        keeps_revision: false,
     }
 }
 
@@ -89,7 +90,7 @@ fn bumped_revision_needs_compacted_history() {
     let alone = Restore { bump_revision: 1000, ..of_three(root.path(), "m1") };
     assert!(matches!(restore(&alone, &mut |_, _| {}), Err(BackupError::BumpAlone)));
     let both = Restore { mark_compacted: true, ..alone };
-    assert_eq!(restore(&both, &mut |_, _| {}).unwrap(), 1068);
+    assert_eq!(restore(&both, &mut |_, _| {}).unwrap().revision, 1068);
     let state = DataDir::open(&both.to.data_dir, None).unwrap().open_state().unwrap();
     let store = MvccStore::open(Arc::new(Backend::open(state).unwrap())).unwrap();
     assert_eq!((store.current_revision(), store.compact_revision()), (1068, 1068));
@@ -180,10 +181,16 @@ fn killed_etcd_members_move_to_quorate_and_back() {
         let expected = killed_member(files, root.path());
         let [first, second] = ["m1", "m2"].map(|name| of_three(root.path(), name));
         let from = |name: &str| Source::Member(DataPaths::of(&root.path().join(name)));
-        assert_eq!(expected["revision"], restore(&Restore { from: from("etcd"), ..first.clone() }, &mut |_, _| {}).unwrap());
+        assert_eq!(
+            expected["revision"],
+            restore(&Restore { from: from("etcd"), ..first.clone() }, &mut |_, _| {}).unwrap().revision
+        );
         check(&first.to.data_dir, &expected);
         export(&Export::Member(first.to), &first.cluster, &root.path().join("back")).unwrap();
-        assert_eq!(expected["revision"], restore(&Restore { from: from("back"), ..second.clone() }, &mut |_, _| {}).unwrap());
+        assert_eq!(
+            expected["revision"],
+            restore(&Restore { from: from("back"), ..second.clone() }, &mut |_, _| {}).unwrap().revision
+        );
         check(&second.to.data_dir, &expected);
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
-use quorate_proto::{authpb, mvccpb::KeyValue};
+use quorate_proto::{authpb, mvccpb::KeyValue, storage::Quota};
 
 use super::{
     buckets::{
-        AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, KEY, LEASE, LeaseRow, META, SCHEDULED_COMPACTION, TREE,
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, DOWNGRADE, KEY, LEASE, LeaseRow, META,
+        PREFIX_QUOTAS, SCHEDULED_COMPACTION, SEEN_REVISION, TREE,
     },
     error::{Result, damaged},
     export::{Rows, write_rows},
@@ -62,6 +63,10 @@ pub struct Unversioned {
     /// The granted TTL of each lease, in seconds.
     pub leases: BTreeMap<i64, i64>,
     pub users: Users,
+    /// The prefix quotas, if they are known to differ from those of the database.
+    pub quotas: Option<Vec<Quota>>,
+    /// The highest revision that clients are known to have seen. [`seen_revision`] reads it from the result.
+    pub seen_revision: i64,
     /// Whether the HTTP keys API was used. [`advance`] cannot update its directories and TTLs.
     pub has_tree: bool,
 }
@@ -77,9 +82,21 @@ impl Unversioned {
             compact_revision: compact_revision(file)?,
             leases,
             users: Users::read(file)?,
+            quotas: None,
+            seen_revision: 0,
             has_tree: file.bucket(TREE)?.is_some(),
         })
     }
+}
+
+/// Returns the highest revision that clients are known to have seen, if the file is a moment of a continuous backup.
+///
+/// etcd keeps the row in the cluster that it restores. So the row counts only while the file has its first revision.
+pub fn seen_revision(file: &Database<impl ReadAt>) -> Result<Option<i64>> {
+    let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == SEEN_REVISION) else { return Ok(None) };
+    let (&[moment, seen], []) = value.as_chunks() else { return Err(damaged(META, &key, "its value is not two revisions")) };
+    let is_that_moment = i64::from_be_bytes(moment) == revision_of_file(file)?;
+    Ok(is_that_moment.then_some(i64::from_be_bytes(seen)))
 }
 
 /// Receives records in the order of their revisions. It also gets whether each is a tombstone.
@@ -88,7 +105,8 @@ pub type AddRecord<'a> = dyn FnMut(Revision, bool, &[u8]) -> Result<()> + 'a;
 /// Copies the database `from`, with the records that `later` adds and with `state`.
 ///
 /// A revision up to `revision` that gets no record is one that changed no key. It gets the records of
-/// `WriteTxn::use_revision`. A new compaction is only scheduled: the server that opens the file carries it out.
+/// `WriteTxn::use_revision`. A new compaction is only scheduled: [`Survivors`](super::Survivors) carries it out.
+/// Alarms and a downgrade are left out, because they concern the members of the old cluster.
 pub fn advance(
     from: &Database<impl ReadAt>,
     later: impl Fn(&mut AddRecord<'_>) -> Result<()>,
@@ -97,13 +115,19 @@ pub fn advance(
     file: &mut dyn Buckets,
 ) -> Result<()> {
     let (old_compact, users) = (compact_revision(from)?, &state.users);
-    let names: BTreeSet<_> = from.buckets()?.into_iter().chain([AUTH, AUTH_ROLES, AUTH_USERS, LEASE].map(Vec::from)).collect();
+    let mut names: BTreeSet<_> =
+        from.buckets()?.into_iter().chain([AUTH, AUTH_ROLES, AUTH_USERS, LEASE].map(Vec::from)).collect();
+    if state.quotas.as_ref().is_some_and(|quotas| !quotas.is_empty()) {
+        names.insert(PREFIX_QUOTAS.into());
+    }
     for name in &names {
         let rows: Rows = match &name[..] {
             KEY => {
                 advance_records(from, &later, (old_compact.max(1), revision), file)?;
                 continue;
             }
+            ALARM => Rows::new(),
+            CLUSTER => rows_of(from, CLUSTER)?.into_iter().filter(|(key, _)| key != DOWNGRADE).collect(),
             AUTH => Rows::from([
                 (AUTH_ENABLED.into(), vec![users.is_enabled.into()]),
                 (AUTH_REVISION.into(), users.revision.to_be_bytes().into()),
@@ -114,9 +138,17 @@ pub fn advance(
                 let rows = state.leases.iter().map(|(&id, &granted_secs)| LeaseRow { id, granted_secs, remaining_secs: 0 });
                 rows.map(|row| (row.id.to_be_bytes().into(), row.encode_to_vec())).collect()
             }
-            META if state.compact_revision > old_compact => {
-                let scheduled = Revision::new(state.compact_revision, 0).record_key(false).as_ref().to_vec();
-                rows_of(from, META)?.into_iter().chain([(SCHEDULED_COMPACTION.into(), scheduled)]).collect()
+            META => {
+                let mut rows = Rows::from_iter(rows_of(from, META)?);
+                if state.compact_revision > old_compact {
+                    let scheduled = Revision::new(state.compact_revision, 0).record_key(false);
+                    rows.insert(SCHEDULED_COMPACTION.into(), scheduled.as_ref().into());
+                }
+                rows.insert(SEEN_REVISION.into(), [revision, state.seen_revision].map(i64::to_be_bytes).concat());
+                rows
+            }
+            PREFIX_QUOTAS if let Some(quotas) = &state.quotas => {
+                quotas.iter().map(|quota| (quota.prefix.to_vec(), quota.encode_to_vec())).collect()
             }
             TREE if revision > revision_of_file(from)? => without_directories(rows_of(from, TREE)?),
             _ => rows_of(from, name)?.into_iter().collect(),

@@ -21,7 +21,7 @@
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
 //! - [`cluster`] reads the members, which etcd 3.4 and 3.5 keep outside the database
-//! - [`advance()`] adds later changes to a file
+//! - [`advance()`] adds later changes to a file, and [`Survivors`] leaves out its compacted records
 //! - [`inspect`] summarizes and hashes a file
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
@@ -36,11 +36,12 @@ mod extensions;
 mod import;
 mod inspect;
 mod member;
+mod swept;
 
 #[cfg(test)]
 mod tests;
 
-pub use advance::{AddRecord, Unversioned, Users, advance};
+pub use advance::{AddRecord, Unversioned, Users, advance, seen_revision};
 pub use cluster::{read_cluster, v2_store};
 pub use entries::{to_etcd_entry, to_log_entry};
 pub use error::EtcdFileError;
@@ -52,3 +53,4 @@ pub use inspect::{
     revision_of_file, status_of_file,
 };
 pub use member::{begin_etcd_mode, import_member};
+pub use swept::Survivors;

@@ -1,0 +1,198 @@
+//! `backup restore --into-cluster`: writes keys of a moment back into the running cluster.
+//!
+//! 1. The keys of the moment are compared with the cluster's at one revision. The differences are shown.
+//! 2. Keys are deleted, and then keys are written. Each is changed only if it is still as it was shown.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`namespace`] | the keys of a Kubernetes namespace, and the moment before its deletion |
+//! | [`objects`] | what Kubernetes needs when its objects are written behind its back |
+//! | [`writer`] | the conditional writes, and their leases |
+
+mod namespace;
+mod objects;
+mod writer;
+
+use std::io::{self, IsTerminal};
+
+use bytes::Bytes;
+use quorate_backup::Rebuilt;
+use quorate_proto::mvccpb::KeyValue;
+
+use crate::cmd::support::{
+    backup::path_of,
+    context::Session,
+    error::{CliError, Kind, note},
+    gotext::quote,
+    keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
+    terminal::confirm,
+};
+pub(super) use namespace::{Namespace, parse_name};
+use writer::{Change, Writer};
+
+pub(super) struct Undo {
+    pub selection: Selection,
+    pub deletes_added: bool,
+    pub shows_values: bool,
+    pub is_dry: bool,
+    /// Whether to ask at a terminal.
+    pub asks: bool,
+}
+
+/// The keys to write back.
+pub(super) enum Selection {
+    Prefix(Bytes),
+    Namespace(Namespace),
+}
+
+impl Undo {
+    pub(super) async fn run(self, session: &Session, rebuilt: Rebuilt) -> Result<(), CliError> {
+        let keys = BackupKeys::read_matching(&path_of(&rebuilt.file), &|key| self.selection.contains(key))?;
+        self.check_moment(&keys)?;
+        let mut changes = self.compare(session, &keys).await?;
+        self.selection.warn_of_longer_names(&changes, &keys)?;
+        if let Selection::Namespace(namespace) = &self.selection {
+            namespace.warn_of_lost_volumes(&session.client, &keys).await?;
+        }
+        let count = progress::keys(changes.len() as u64);
+        if self.is_dry || changes.is_empty() {
+            note(format_args!("{count} would be written or deleted; nothing was changed"));
+            return Ok(());
+        }
+        if self.asks && io::stdin().is_terminal() && !confirm(&format!("Write or delete {count}?"))? {
+            return Err(CliError::new(Kind::Unmet, "nothing was changed"));
+        }
+        objects::sort_owners_first(&mut changes, &keys)?;
+        let mut writer = Writer::new(&session.client, keys, rebuilt.leases);
+        let written = progress::until_signal(writer.write(&changes)).await;
+        note(format_args!("{} of {count} written or deleted", writer.done));
+        written.map_err(|error| error.hint("Run the command again for the remaining keys."))?;
+        if writer.conflicts > 0 {
+            let text = format!("{} changed meanwhile, and stayed as they are", progress::keys(writer.conflicts));
+            return Err(CliError::new(Kind::Unmet, text).hint("Run the command again to see their differences."));
+        }
+        Ok(())
+    }
+
+    /// Refuses a moment that has nothing to write back. It is probably the wrong one, or the name is mistyped.
+    fn check_moment(&self, keys: &BackupKeys) -> Result<(), CliError> {
+        match &self.selection {
+            Selection::Namespace(namespace) => namespace.check_saved(keys),
+            Selection::Prefix(prefix) if keys.names().next().is_none() && !self.deletes_added => {
+                let error = CliError::new(Kind::Unmet, format!("no key of that moment has the prefix {}", quote(prefix)));
+                Err(error.hint("Check --prefix, or name a moment before the deletion with --at or --rev."))
+            }
+            Selection::Prefix(_) => Ok(()),
+        }
+    }
+
+    /// Shows the differences, and returns them in the order of their keys.
+    async fn compare(&self, Session { client, output }: &Session, keys: &BackupKeys) -> Result<Vec<Change>, CliError> {
+        let mut present = Scan::start(client, with_prefix(self.selection.prefix(), 0)).await?;
+        let mut saved = keys.names().peekable();
+        let mut list = output.list();
+        let mut changes = Vec::new();
+        let mut added = 0;
+        let mut kept_claims = Vec::new();
+        loop {
+            let next_present = self.selection.next_key(&mut present).await?;
+            let Some(key) = next_present.iter().chain(saved.peek().copied()).min().cloned() else { break };
+            let now = if next_present.as_ref() == Some(&key) { present.next().await? } else { None };
+            let then = saved.next_if_eq(&&key).map_or(Ok(None), |key| keys.get(key))?;
+            if now.as_ref().map(contents) == then.as_ref().map(contents) {
+                continue;
+            }
+            if then.is_none() && !self.deletes_added {
+                added += 1;
+                continue;
+            }
+            let is_another_object =
+                now.as_ref().zip(then.as_ref()).is_some_and(|(now, then)| objects::have_other_uids(now, then));
+            if is_another_object && objects::is_volume_claim(&key) {
+                kept_claims.push(quote(&key));
+                continue;
+            }
+            changes.push(Change {
+                // A copy, so that the page of the scan is not kept.
+                key: Bytes::copy_from_slice(&key),
+                revision: now.as_ref().map_or(0, |kv| kv.mod_revision),
+                deletes: then.is_none() || is_another_object,
+                writes: then.is_some(),
+            });
+            text_diff::print_change(output, &mut list, key, [now, then].map(|kv| Some(kv?.value)), !self.shows_values)?;
+        }
+        list.end()?;
+        explain(&changes, added, &kept_claims);
+        Ok(changes)
+    }
+}
+
+impl Selection {
+    /// A prefix of all selected keys.
+    fn prefix(&self) -> &Bytes {
+        match self {
+            Self::Prefix(prefix) => prefix,
+            Self::Namespace(namespace) => namespace.root(),
+        }
+    }
+
+    fn contains(&self, key: &[u8]) -> bool {
+        match self {
+            Self::Prefix(prefix) => key.starts_with(prefix),
+            Self::Namespace(namespace) => namespace.contains(key),
+        }
+    }
+
+    /// Advances a scan of the prefix to the next selected key, and returns its name.
+    async fn next_key(&self, scan: &mut Scan<'_>) -> Result<Option<Bytes>, CliError> {
+        while let Some(key) = scan.peek().await?.map(|kv| kv.key.clone()) {
+            match self {
+                Self::Namespace(namespace) if !namespace.contains(&key) => scan.skip_to(namespace.next_candidate(&key)),
+                _ => return Ok(Some(key)),
+            };
+        }
+        Ok(None)
+    }
+
+    /// Warns if a prefix that ends within a name, such as `shop`, reaches the Kubernetes objects of `shop2`.
+    fn warn_of_longer_names(&self, changes: &[Change], keys: &BackupKeys) -> Result<(), CliError> {
+        let Self::Prefix(prefix) = self else { return Ok(()) };
+        let ends_within_name = !prefix.is_empty() && !prefix.ends_with(b"/");
+        let has_longer_name = |change: &&Change| change.key.get(prefix.len()).is_some_and(|next| *next != b'/');
+        if ends_within_name
+            && let Some(change) = changes.iter().find(has_longer_name)
+            && keys.get(&change.key)?.is_some_and(|kv| objects::is_object(&kv.value))
+        {
+            note(format_args!(
+                "Warning: the prefix also matches {}; end it with a slash, or use --kubernetes-namespace",
+                quote(&change.key)
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// What is compared. A lease may have been replaced by another one.
+fn contents(kv: &KeyValue) -> (&Bytes, bool) {
+    (&kv.value, kv.lease != 0)
+}
+
+/// Reports what the list of differences does not show.
+fn explain(changes: &[Change], added: u64, kept_claims: &[String]) {
+    if added > 0 {
+        note(format_args!("added since that moment, and kept without --delete-added: {}", progress::keys(added)));
+    }
+    let replaced = changes.iter().filter(|change| change.deletes && change.writes).count() as u64;
+    if replaced > 0 {
+        note(format_args!(
+            "created again with another uid, and deleted before the old object returns: {}",
+            progress::keys(replaced)
+        ));
+    }
+    for claim in kept_claims {
+        note(format_args!(
+            "Warning: {claim} was created again with another uid, and stays, because its deletion could delete its volume; \
+             for the old claim, delete it with kubectl and run the command again"
+        ));
+    }
+}

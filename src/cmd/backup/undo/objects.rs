@@ -1,0 +1,144 @@
+//! What Kubernetes needs when its objects are written to the store, and not through its API.
+//!
+//! | rule | reason |
+//! |---|---|
+//! | An object with another uid is deleted before the old one returns. | If a put changes the uid of an owner, the garbage collector of Kubernetes 1.34.3 does not delete its dependents. |
+//! | Owners are written before their dependents. | The garbage collector deletes an object whose owner does not exist. |
+//! | A namespace is written last. | Until it exists, the API server refuses the objects that controllers would add to it. |
+//!
+//! The contents of an object are unknown if it is encrypted at rest, or of a kind that we cannot decode.
+//! Such an object is *opaque*, and its key decides.
+
+use std::collections::{HashMap, HashSet};
+
+use bytes::Bytes;
+use jiff::Timestamp;
+use quorate_backup::Millis;
+use quorate_proto::mvccpb::KeyValue;
+use serde_json::Value;
+
+use super::writer::Change;
+use crate::cmd::support::{error::CliError, keys::backup_keys::BackupKeys, output::Decode};
+
+/// How values begin that Kubernetes stores as protobuf, encrypted, and as CBOR.
+const BINARY_FORMATS: [&[u8]; 3] = [b"k8s\0", b"k8s:enc:", b"\xd9\xd9\xf7"];
+/// Resources whose objects usually have an owner, and own others.
+const OWNED_OWNERS: [&[u8]; 5] = [b"daemonsets", b"deployments", b"statefulsets", b"jobs", b"replicasets"];
+/// Resources whose objects often have an owner, and seldom own others. `specs` is the folder of services.
+const DEPENDENTS: [&[u8]; 8] =
+    [b"controllerrevisions", b"pods", b"specs", b"endpoints", b"endpointslices", b"configmaps", b"secrets", VOLUME_CLAIMS];
+const VOLUME_CLAIMS: &[u8] = b"persistentvolumeclaims";
+/// Longer chains of owners, and circles, are written in the order of their keys.
+const DEPTH_MAX: usize = 32;
+
+/// An object whose contents can be read.
+pub(super) struct Object(Value);
+
+impl Object {
+    /// Returns `None` for an opaque object, and for a value that is no object of Kubernetes.
+    pub(super) fn decode(value: &[u8]) -> Option<Self> {
+        let contents = if value.starts_with(b"k8s\0") { Decode::K8s.data(value) } else { serde_json::from_slice(value).ok()? };
+        contents["metadata"]["uid"].is_string().then_some(Self(contents))
+    }
+
+    /// The time at which its deletion was requested, on the clock of the API server.
+    pub(super) fn deleted_at(&self) -> Option<Millis> {
+        let time: Timestamp = self.0["metadata"]["deletionTimestamp"].as_str()?.parse().ok()?;
+        Some(time.as_millisecond())
+    }
+
+    /// The persistent volume to which a claim is bound.
+    pub(super) fn volume_name(&self) -> Option<&str> {
+        self.0["spec"]["volumeName"].as_str()
+    }
+
+    fn uid(&self) -> String {
+        self.0["metadata"]["uid"].to_string()
+    }
+
+    fn owner_uids(&self) -> Vec<String> {
+        let owners = self.0["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+        owners.map(|owner| owner["uid"].to_string()).collect()
+    }
+}
+
+/// Whether a value is an object of Kubernetes, also an opaque one.
+pub(super) fn is_object(value: &[u8]) -> bool {
+    BINARY_FORMATS.iter().any(|format| value.starts_with(format)) || Object::decode(value).is_some()
+}
+
+pub(super) fn is_volume_claim(key: &[u8]) -> bool {
+    resource_of(key) == VOLUME_CLAIMS
+}
+
+/// Whether two versions of a key are different objects. An opaque one counts as different if its key was created again.
+pub(super) fn have_other_uids(one: &KeyValue, other: &KeyValue) -> bool {
+    match Object::decode(&one.value).zip(Object::decode(&other.value)) {
+        Some((one, other)) => one.uid() != other.uid(),
+        None => is_object(&one.value) && is_object(&other.value) && one.create_revision != other.create_revision,
+    }
+}
+
+/// When a key is written. The variants are in that order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    /// An opaque object that is in neither list of resources, such as a custom resource.
+    OpaqueOwner,
+    /// An object with this many levels of owners to be written. Keys of other programs have 0.
+    Depth(usize),
+    /// An opaque object at this place in [`OWNED_OWNERS`].
+    OpaqueOwnedOwner(usize),
+    OpaqueDependent,
+    Namespace,
+}
+
+/// Sorts the changes so that each owner precedes its dependents. Keys of other programs keep their order.
+pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Result<(), CliError> {
+    let mut stages = HashMap::new();
+    let mut readable = Vec::new();
+    for change in &*changes {
+        let Some(saved) = keys.get(&change.key)?.filter(|saved| is_object(&saved.value)) else { continue };
+        if saved.key.rsplit(|byte| *byte == b'/').nth(1) == Some(b"namespaces") {
+            stages.insert(saved.key, Stage::Namespace);
+        } else if let Some(object) = Object::decode(&saved.value) {
+            readable.push(Owned { key: saved.key, uid: object.uid(), owner_uids: object.owner_uids() });
+        } else {
+            stages.insert(saved.key, opaque_stage(&change.key));
+        }
+    }
+    stages.extend(depths(readable).into_iter().map(|(key, depth)| (key, Stage::Depth(depth))));
+    changes.sort_by_cached_key(|change| stages.get(&change.key).copied().unwrap_or(Stage::Depth(0)));
+    Ok(())
+}
+
+/// A readable object with its owners.
+struct Owned {
+    key: Bytes,
+    uid: String,
+    owner_uids: Vec<String>,
+}
+
+/// Returns for each object the length of its longest chain of owners among the objects.
+fn depths(mut waiting: Vec<Owned>) -> Vec<(Bytes, usize)> {
+    let mut depths = Vec::new();
+    for depth in 0..=DEPTH_MAX {
+        let uids: HashSet<_> = waiting.iter().map(|object| object.uid.clone()).collect();
+        let is_ready = |object: &mut Owned| depth == DEPTH_MAX || !object.owner_uids.iter().any(|owner| uids.contains(owner));
+        depths.extend(waiting.extract_if(.., is_ready).map(|object| (object.key, depth)));
+    }
+    depths
+}
+
+fn opaque_stage(key: &[u8]) -> Stage {
+    let resource = resource_of(key);
+    match OWNED_OWNERS.iter().position(|name| *name == resource) {
+        Some(place) => Stage::OpaqueOwnedOwner(place),
+        None if DEPENDENTS.contains(&resource) => Stage::OpaqueDependent,
+        None => Stage::OpaqueOwner,
+    }
+}
+
+/// The key of an object in a namespace ends with `RESOURCE/NAMESPACE/NAME`.
+fn resource_of(key: &[u8]) -> &[u8] {
+    key.rsplit(|byte| *byte == b'/').nth(2).unwrap_or_default()
+}

@@ -1,0 +1,157 @@
+//! Deletes and writes keys in batches. Each key is changed only if it still has the revision that was compared.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
+    response_op::Response,
+};
+
+use crate::cmd::support::{
+    client::{Client, call},
+    error::{CliError, note},
+    gotext::quote,
+    keys::{
+        backup_keys::BackupKeys,
+        progress,
+        requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX, modified_at, run_if},
+    },
+};
+
+/// The keys that changed meanwhile and are named. Further ones are only counted.
+const NAMED_CONFLICTS_MAX: u64 = 100;
+
+/// A key that differs from the moment.
+pub(super) struct Change {
+    pub key: Bytes,
+    /// The revision of its last change in the cluster, or 0 if it does not exist there.
+    pub revision: i64,
+    /// Whether the present key is deleted.
+    pub deletes: bool,
+    /// Whether the key of the moment is written. All deletions come first.
+    pub writes: bool,
+}
+
+pub(super) struct Writer<'c> {
+    client: &'c Client,
+    keys: BackupKeys,
+    /// The TTLs of the moment's leases.
+    ttls: BTreeMap<i64, i64>,
+    /// For each of these leases, the one to use now.
+    leases: HashMap<i64, i64>,
+    /// The operations that are not sent yet, and their size.
+    batch: Vec<Operation>,
+    batch_bytes: usize,
+    /// The keys whose condition has failed.
+    changed: HashSet<Bytes>,
+    /// The number of changes that are complete, and of those that were not made.
+    pub done: u64,
+    pub conflicts: u64,
+}
+
+/// A request for one key, with its condition.
+struct Operation {
+    key: Bytes,
+    revision: i64,
+    request: Request,
+    /// Whether it is the last operation for its key.
+    completes: bool,
+}
+
+impl<'c> Writer<'c> {
+    pub(super) fn new(client: &'c Client, keys: BackupKeys, ttls: BTreeMap<i64, i64>) -> Self {
+        Self {
+            client,
+            keys,
+            ttls,
+            leases: HashMap::new(),
+            batch: Vec::new(),
+            batch_bytes: 0,
+            changed: HashSet::new(),
+            done: 0,
+            conflicts: 0,
+        }
+    }
+
+    /// Makes all deletions, the last change first. Then it makes the writes in their order.
+    pub(super) async fn write(&mut self, changes: &[Change]) -> Result<(), CliError> {
+        let bar = progress::bar("Writing", Some(changes.len() as u64));
+        for change in changes.iter().rev().filter(|change| change.deletes) {
+            let request = Request::RequestDeleteRange(DeleteRangeRequest { key: change.key.clone(), ..Default::default() });
+            self.add(Operation { key: change.key.clone(), revision: change.revision, request, completes: !change.writes })
+                .await?;
+            bar.set_position(self.done);
+        }
+        self.send().await?;
+        for change in changes.iter().filter(|change| change.writes) {
+            if self.changed.contains(&change.key) {
+                continue;
+            }
+            let saved = self.keys.get(&change.key)?.expect("a key is written only if the moment has it");
+            let lease = self.lease(saved.lease).await?;
+            let request = Request::RequestPut(PutRequest { key: saved.key, value: saved.value, lease, ..PutRequest::default() });
+            let revision = if change.deletes { 0 } else { change.revision };
+            self.add(Operation { key: change.key.clone(), revision, request, completes: true }).await?;
+            bar.set_position(self.done);
+        }
+        self.send().await
+    }
+
+    /// Adds an operation to the batch. A full batch is sent first.
+    async fn add(&mut self, operation: Operation) -> Result<(), CliError> {
+        let bytes = operation.key.len() + operation.request.encoded_len();
+        if self.batch.len() == BATCH_KEYS_MAX || self.batch_bytes + bytes > BATCH_BYTES_MAX {
+            self.send().await?;
+        }
+        self.batch.push(operation);
+        self.batch_bytes += bytes;
+        Ok(())
+    }
+
+    /// Sends one transaction for each operation of the batch, nested in one request.
+    async fn send(&mut self) -> Result<(), CliError> {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        let batch = std::mem::take(&mut self.batch);
+        self.batch_bytes = 0;
+        let reply = run_if(self.client, Vec::new(), batch.iter().map(Operation::transaction).collect()).await?;
+        for (operation, answer) in batch.into_iter().zip(reply.responses) {
+            if matches!(answer.response, Some(Response::ResponseTxn(txn)) if txn.succeeded) {
+                self.done += u64::from(operation.completes);
+                continue;
+            }
+            self.conflicts += 1;
+            if self.conflicts <= NAMED_CONFLICTS_MAX {
+                note(format_args!("{} has changed meanwhile", quote(&operation.key)));
+            }
+            self.changed.insert(operation.key);
+        }
+        Ok(())
+    }
+
+    /// Returns the lease `id` if it still exists, or else a new one with its TTL.
+    async fn lease(&mut self, id: i64) -> Result<i64, CliError> {
+        let Some(&ttl) = self.ttls.get(&id) else { return Ok(0) };
+        if let Some(lease) = self.leases.get(&id) {
+            return Ok(*lease);
+        }
+        let request = LeaseTimeToLiveRequest { id, keys: false };
+        let lease = if call!(self.client, Idempotent, lease.lease_time_to_live(request)).await?.ttl > 0 {
+            id
+        } else {
+            let request = LeaseGrantRequest { id: 0, ttl };
+            call!(self.client, Idempotent, lease.lease_grant(request)).await?.id
+        };
+        self.leases.insert(id, lease);
+        Ok(lease)
+    }
+}
+
+impl Operation {
+    fn transaction(&self) -> Request {
+        let success = vec![RequestOp { request: Some(self.request.clone()) }];
+        Request::RequestTxn(TxnRequest { compare: vec![modified_at(&self.key, self.revision)], success, failure: Vec::new() })
+    }
+}

@@ -1,0 +1,189 @@
+//! A backup outlives its cluster, and says when it does not work.
+
+use std::fs;
+
+use rustix::process::Signal;
+
+use super::{hash, restore_member, restored};
+use crate::common::{
+    Cluster, ServerCommand,
+    backup::{Backup, QUICK_PRUNES, objects},
+    command, free_ports, http, put, wait_until,
+};
+
+#[tokio::test]
+async fn empty_cluster_never_costs_the_backup_of_the_lost_one() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "early", "precious").await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    put(&mut clients, "late", "precious").await;
+    process.stop(&backup).await;
+    let precious = hash(&mut clients, 0).await;
+
+    // The new cluster has the same ids, and passes the revision of the lost one.
+    cluster.lose_all_disks();
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    for _ in 0..5 {
+        put(&mut clients, "other", "worthless").await;
+    }
+    let mut process = backup.follow(&cluster.endpoints(), QUICK_PRUNES).await;
+    process.logs("old objects").await;
+    process.logs("ended histories that are kept: 1").await;
+    process.stop(&backup).await;
+
+    let [lost, empty] = backup.histories().await.try_into().unwrap();
+    for target in [&["--data-dir=new"][..], &["--snapshot-file=new"], &["--into-cluster", "--prefix=early"]] {
+        let error = backup.run("restore", target).await.unwrap_err();
+        assert!(error.contains("choose one with --history") && error.contains(&lost) && error.contains(&empty), "{error}");
+        assert!(!backup.path("new").exists());
+    }
+    assert_eq!(restored(&backup, &["--history", &lost]).await, precious);
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+    assert!(backup.run("verify", &[]).await.unwrap().contains(&format!("ended history {lost}")));
+    let printed = backup.run("restore", &["--rev=6", "--snapshot-file=six.db"]).await.unwrap();
+    assert!(printed.contains(&format!("another history, which lacks this moment: {lost}")), "{printed}");
+
+    let count = objects(&backup.url, "").len();
+    assert!(backup.run("remove", &["--history", &empty]).await.unwrap_err().contains("Give --yes"));
+    assert!(backup.run("remove", &["--history=abc", "--yes"]).await.unwrap_err().contains("there is no history abc"));
+    assert_eq!(objects(&backup.url, "").len(), count);
+    backup.run("remove", &["--history", &empty, "--yes"]).await.unwrap();
+    assert!(backup.run("remove", &["--history", &lost, "--yes"]).await.unwrap_err().contains("no other history"));
+    assert_eq!(restored(&backup, &[]).await, precious);
+}
+
+#[tokio::test]
+async fn two_clusters_with_one_id_and_one_url_are_not_mixed_up() {
+    let flags = ["--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster=m1=http://127.0.0.1:1"];
+    let clusters = [Cluster::start(1, &flags).await, Cluster::start(1, &flags).await];
+    let backup = Backup::local();
+    let mut processes = Vec::new();
+    for (cluster, value) in clusters.iter().zip(["one", "other"]) {
+        put(&mut cluster.clients().await, "k", value).await;
+        processes.push(backup.follow(&cluster.endpoints(), &[]).await);
+    }
+    for cluster in &clusters {
+        put(&mut cluster.clients().await, "k", "same").await;
+    }
+    wait_until("both have the last revision", async || {
+        backup.list().await.iter().filter(|row| row["state"] == "complete" && row["last_revision"] == 3).count() == 2
+    })
+    .await;
+    for moment in [&[][..], &["--rev=3"]] {
+        assert!(backup.hash(moment).await.unwrap_err().contains("choose one with --history"));
+    }
+}
+
+#[tokio::test]
+async fn process_with_several_endpoints_follows_a_cluster_that_is_restored_with_a_new_token() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let endpoints = [cluster.endpoints().remove(0), "127.0.0.1:1".into()];
+    let revision = put(&mut cluster.clients().await, "before", "1").await;
+    let mut process = backup.follow(&endpoints, &["--command-timeout=2s"]).await;
+    backup.reaches(revision).await;
+
+    cluster.members[0].add_flags(&["--initial-cluster-token=restored"]);
+    restore_member(&backup, &mut cluster.members[0], &[]).await;
+    let mut clients = cluster.clients().await;
+    let revision = put(&mut clients, "after", "1").await;
+    process.logs("has replaced").await;
+    backup.reaches(revision).await;
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+}
+
+#[tokio::test]
+async fn restart_stays_with_its_cluster_although_another_one_answers_first() {
+    let cluster = Cluster::single().await;
+    let stranger = Cluster::single().await;
+    let backup = Backup::local();
+    put(&mut cluster.clients().await, "k", "1").await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let endpoints = [stranger.endpoints(), cluster.endpoints()].concat();
+    let log = backup.follow(&endpoints, &[]).await.stop(&backup).await;
+    assert!(log.contains("the backup continues"), "{log}");
+}
+
+#[tokio::test]
+async fn stop_without_the_last_changes_is_a_failure() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut process = backup.follow(&cluster.endpoints(), &["--command-timeout=1s"]).await;
+    cluster.members[0].kill();
+    process.logs("nothing is saved").await;
+    process.signal(Signal::TERM);
+    assert_eq!(process.exit_code().await, Some(1));
+    assert!(process.log().contains("the last changes are not saved"));
+}
+
+#[tokio::test]
+async fn health_fails_until_a_moment_can_be_restored() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let backup = Backup::local();
+    let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let mut process = backup.start(&cluster.endpoints(), &["--metrics-addr", &address]);
+    let health = async || {
+        let request = ::http::Request::get("/health").header("host", "localhost").body(String::new()).unwrap();
+        http::send(&address, request).await.status().as_u16()
+    };
+    wait_until("the port is open", async || tokio::net::TcpStream::connect(&address).await.is_ok()).await;
+    assert_eq!(health().await, 503);
+    cluster.members[0].restart().await;
+    process.logs("saved a snapshot").await;
+    wait_until("the backup is healthy", async || health().await == 200).await;
+}
+
+#[tokio::test]
+async fn verify_prints_the_age_and_fails_above_the_limit() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let revision = put(&mut cluster.clients().await, "k", "1").await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let time = backup.reaches(revision).await;
+    let printed = backup.run("verify", &["--max-age=1d"]).await.unwrap();
+    assert!(printed.contains(&format!("revision {revision} of {time}, ")) && printed.contains("s ago"), "{printed}");
+
+    let limit = time.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_millis(1001);
+    wait_until("the moment is a second old", async || jiff::Timestamp::now() > limit).await;
+    let error = backup.run("verify", &["--max-age=1s"]).await.unwrap_err();
+    assert!(error.contains("--max-age allows 1s"), "{error}");
+}
+
+#[tokio::test]
+async fn plain_objects_are_neither_added_to_an_encrypted_backup_nor_read_with_a_key() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local().encrypted();
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "password", "first").await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let trusted = hash(&mut clients, 0).await;
+    let revision = put(&mut clients, "password", "forged").await;
+
+    let refused = command::output(&mut command::quorate(&cluster.endpoints(), &["backup", "run", &backup.url])).await;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("Give --recipient"), "{refused:?}");
+    assert_eq!(objects(&backup.url, ".age"), objects(&backup.url, ""));
+
+    // Anyone who can write to the store can add a history.
+    let plain = Backup::local();
+    plain.follow(&cluster.endpoints(), &[]).await.stop(&plain).await;
+    for file in objects(&plain.url, "") {
+        fs::copy(&file, backup.path("store").join(file.file_name().unwrap())).unwrap();
+    }
+    for (verb, args) in [
+        ("verify", &[][..]),
+        ("restore", &["--snapshot-file=new"]),
+        ("restore", &["--snapshot-file=new", "--history=newest"]),
+        ("restore", &["--snapshot-file=new", &format!("--rev={revision}")]),
+    ] {
+        let error = backup.run(verb, args).await.unwrap_err();
+        assert!(error.contains("not encrypted"), "{verb} {args:?}: {error}");
+    }
+    let encrypted = backup.histories().await.remove(0);
+    assert_eq!(restored(&backup, &["--history", &encrypted]).await, trusted);
+
+    fs::write(backup.path("key.txt"), "# no key\n").unwrap();
+    assert!(backup.run("verify", &["--history=newest"]).await.unwrap_err().contains("it has no key"));
+}

@@ -1,0 +1,153 @@
+//! A restored cluster serves, and its clients notice the restore.
+
+use std::fs;
+
+use quorate_core::offline::backup::REVISION_MARGIN;
+use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
+
+use super::{hash, restore_member, restored};
+use crate::common::{
+    Cluster, Member,
+    backup::Backup,
+    command, header_revision,
+    migration::text,
+    put, range_all,
+    storage::{self, alarms, compact_all, delete_op, txn},
+};
+
+/// Replaces the data of a member by a snapshot file, and returns the messages of the command.
+async fn restore_file(member: &mut Member, args: &[&str]) -> String {
+    member.kill();
+    fs::remove_dir_all(&member.data_dir).unwrap();
+    let flags = member.creation_flags(&[&["snapshot", "restore"], args].concat());
+    let output = command::output(command::quorate(&[], &[]).args(flags)).await;
+    assert!(output.status.success(), "{output:?}");
+    member.restart().await;
+    String::from_utf8(output.stderr).unwrap()
+}
+
+async fn revision(cluster: &Cluster) -> i64 {
+    header_revision(&range_all(&mut cluster.clients().await).await.unwrap().header)
+}
+
+#[tokio::test]
+async fn moment_lacks_the_history_that_the_cluster_had_compacted() {
+    const VALUE_BYTES: usize = 100_000;
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "oldest", "stays").await;
+    put(&mut clients, "deleted", "goes").await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    txn(&mut clients, [delete_op("deleted")]).await.unwrap();
+    for round in 0..20 {
+        put(&mut clients, "k", vec![round; VALUE_BYTES]).await;
+    }
+    let compacted = txn(&mut clients, [delete_op("oldest"), storage::put_op("last", "1")]).await.unwrap();
+    backup.reaches(compacted).await;
+    compact_all(&mut clients).await;
+    put(&mut clients, "k", "newer").await;
+    process.stop(&backup).await;
+
+    for (args, revision) in [(&[][..], 0), (&[&*format!("--rev={}", compacted + 1)], compacted + 1)] {
+        assert_eq!(restored(&backup, args).await.0, hash(&mut clients, revision).await.0);
+    }
+    assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 0).await);
+    let bytes = backup.path("moment.db").metadata().unwrap().len() as usize;
+    assert!((VALUE_BYTES..2 * VALUE_BYTES).contains(&bytes), "{bytes}");
+    backup.run("verify", &[]).await.unwrap();
+}
+
+#[tokio::test]
+async fn alarms_of_the_old_members_are_removed() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "k", "1").await;
+    let alarm = AlarmRequest { action: AlarmAction::Activate.into(), member_id: 7, alarm: AlarmType::Corrupt.into() };
+    clients.maintenance.alarm(alarm).await.unwrap();
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let saved = backup.path("saved.db");
+    command::stdout(&mut command::quorate(&cluster.endpoints(), &["snapshot", "save", text(&saved)])).await;
+
+    let moment = backup.snapshot(&[]).await.unwrap();
+    // The moment lacks the alarm itself, because etcd's tools would keep it.
+    for (file, has_alarm) in [(saved, true), (moment, false)] {
+        let printed = restore_file(&mut cluster.members[0], &[text(&file)]).await;
+        assert_eq!(printed.contains("member 7 of the old cluster had the alarm CORRUPT"), has_alarm, "{printed}");
+        let mut clients = cluster.clients().await;
+        assert_eq!(alarms(&mut clients).await, Some(Vec::new()));
+        put(&mut clients, "k", "2").await;
+    }
+}
+
+#[tokio::test]
+async fn prefix_quotas_are_those_of_the_moment() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    for key in ["raised/0", "removed/0", "added/0"] {
+        put(&mut clients, key, "1").await;
+    }
+    for line in ["quota set raised/ --keys 1", "quota set removed/ --keys 1"] {
+        storage::run(&cluster, line).await.unwrap();
+    }
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    for line in ["quota set raised/ --keys 5", "quota remove removed/", "quota set added/ --keys 2"] {
+        storage::run(&cluster, line).await.unwrap();
+    }
+    for key in ["raised/1", "raised/2", "added/1"] {
+        put(&mut clients, key, "1").await;
+    }
+    let expected = storage::run(&cluster, "quota list").await;
+    process.stop(&backup).await;
+    restore_member(&backup, &mut cluster.members[0], &[]).await;
+    assert_eq!(storage::run(&cluster, "quota list").await, expected);
+}
+
+#[tokio::test]
+async fn revision_is_raised_above_all_that_clients_have_seen() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let moment = put(&mut clients, "k", "restored").await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    put(&mut clients, "k", "later").await;
+    let seen = put(&mut clients, "k", "latest").await;
+    process.stop(&backup).await;
+    let rev = format!("--rev={moment}");
+
+    restore_member(&backup, &mut cluster.members[0], &[&rev]).await;
+    assert_eq!(revision(&cluster).await, seen + REVISION_MARGIN);
+    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().kvs[0].value, "restored");
+    let resumed =
+        command::output(&mut command::etcdctl(&cluster.endpoints(), &["watch", "k", &format!("--rev={}", seen + 1)])).await;
+    assert!(String::from_utf8_lossy(&resumed.stderr).contains("has been compacted"), "{resumed:?}");
+
+    // A cluster of several members is restored from a file.
+    let printed = backup.run("restore", &[&rev, "--snapshot-file=first.db"]).await.unwrap();
+    assert!(printed.contains(&format!("--bump-revision {} --mark-compacted", seen - moment + REVISION_MARGIN)), "{printed}");
+    let file = backup.path("first.db");
+    for (flags, expected, message) in [
+        (&["--keep-revision"][..], moment, "wrote revision"),
+        (&["--bump-revision=1", "--mark-compacted"], moment + 1, "which --bump-revision does not pass"),
+        (&[], seen + REVISION_MARGIN, "raised revision"),
+    ] {
+        let printed = restore_file(&mut cluster.members[0], &[&[text(&file)], flags].concat()).await;
+        assert_eq!(revision(&cluster).await, expected);
+        assert!(printed.contains(message), "{printed}");
+    }
+
+    // The second restore must pass the revisions of the first.
+    let first = backup.histories().await.remove(0);
+    let seen = put(&mut cluster.clients().await, "k", "second").await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let saved = backup.path("saved.db");
+    command::stdout(&mut command::quorate(&cluster.endpoints(), &["snapshot", "save", text(&saved)])).await;
+    restore_member(&backup, &mut cluster.members[0], &["--history", &first]).await;
+    assert_eq!(revision(&cluster).await, seen + REVISION_MARGIN);
+
+    // A single snapshot does not know what clients have seen.
+    assert!(restore_file(&mut cluster.members[0], &[text(&saved)]).await.contains("give --bump-revision"));
+    assert_eq!(revision(&cluster).await, seen);
+}
