@@ -13,7 +13,7 @@ use crate::{
         command, http,
         migration::{text, write_randomly},
         put, range_all,
-        storage::{compact_all, txn},
+        storage::{compact_all, put_op, txn},
         wait_until,
     },
     programs::{self, ETCD_RELEASES},
@@ -168,7 +168,8 @@ async fn restored_etcd_fits_the_quota_of_its_source() {
     let mut clients = cluster.clients().await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     for round in 0..12 {
-        backup.reaches(put(&mut clients, "k", vec![round; 1_000_000]).await).await;
+        let written = txn(&mut clients, (0..100).map(|i| put_op(format!("k{i}"), vec![round; 10_000]))).await;
+        backup.reaches(written.unwrap()).await;
         compact_all(&mut clients).await;
     }
     process.stop(&backup).await;
