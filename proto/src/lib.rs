@@ -45,9 +45,14 @@ pub mod peer {
     tonic::include_proto!("quorate.peer");
 }
 
-/// Usage, prefix quotas and repair.
-pub mod storage {
-    tonic::include_proto!("quorate.storage");
+pub use quorate::storage;
+
+/// The generated code finds etcd's messages two modules above its own.
+mod quorate {
+    /// Usage, prefix quotas, the tree of the v2 API, and repair.
+    pub mod storage {
+        tonic::include_proto!("quorate.storage");
+    }
 }
 
 /// gRPC metadata that etcd does not have.

@@ -4,7 +4,7 @@ use super::support::{
     context::Session,
     error::CliError,
     key,
-    keys::{requests, ttl},
+    keys::{requests, tree},
     output::row,
 };
 use quorate_proto::etcdserverpb::{
@@ -15,7 +15,7 @@ use std::{ffi::OsString, fs, path::PathBuf};
 
 /// Write a key only if it has the expected value or revision
 ///
-/// The key keeps its lease. If the condition does not hold, nothing is written and the exit code is 7.
+/// The key keeps its lease and its TTL. If the condition does not hold, nothing is written and the exit code is 7.
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent")]
 #[command(group = clap::ArgGroup::new("condition").required(true))]
@@ -61,11 +61,11 @@ impl Args {
             target_union => Compare { key: key.clone(), target: CompareTarget::Value.into(), target_union, ..Default::default() },
         };
         let exists = !self.if_absent && self.if_mod_rev != Some(0);
-        if exists {
-            ttl::Overwrites::default().check(client, &key).await?;
-        }
-        let writes = if self.dry_run { Vec::new() } else { vec![requests::set_value(&key, value, exists)] };
-        let reply = requests::run_if(client, vec![compare], writes).await?;
+        let reply = if self.dry_run {
+            requests::run_if(client, vec![compare], Vec::new()).await?
+        } else {
+            tree::set_value_if(client, compare, &key, value, exists).await?
+        };
         if !reply.succeeded {
             return Err(requests::conflict(client, &key).await);
         }

@@ -6,7 +6,7 @@ use super::support::{
     error::{CliError, Kind, note},
     gotext::quote,
     key,
-    keys::{requests, text_diff, ttl},
+    keys::{requests, text_diff, tree},
     output::{self, Decode, row},
     signals::Signals,
 };
@@ -16,8 +16,9 @@ use std::{env, ffi::OsString, fs, path::Path};
 
 /// Change a value in your editor, without overwriting other changes
 ///
-/// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease. A final newline is removed unless the old value had one. If
-/// another client has changed the key meanwhile, that change is shown, your text is kept in a file, and the exit code is 7.
+/// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease and its TTL. A final newline is removed unless the old value had
+/// one. If another client has changed the key meanwhile, that change is shown, your text is kept in a file, and the exit
+/// code is 7.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Key to change or create
@@ -78,9 +79,8 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
 
 /// Writes the value if the key is unchanged, and returns the new revision.
 async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoints: &[String]) -> Result<i64, CliError> {
-    ttl::Overwrites::default().check(client, &old.key).await?;
-    let write = requests::set_value(&old.key, new, old.mod_revision != 0);
-    let reply = requests::run_if(client, vec![requests::modified_at(&old.key, old.mod_revision)], vec![write]).await?;
+    let unchanged = requests::modified_at(&old.key, old.mod_revision);
+    let reply = tree::set_value_if(client, unchanged, &old.key, new, old.mod_revision != 0).await?;
     if reply.succeeded {
         return Ok(reply.header.unwrap_or_default().revision);
     }

@@ -2,6 +2,8 @@
 //!
 //! A file is written as `FILE.partial` and renamed when it is complete. After each step the data is
 //! synced, and `FILE.resume` records how much of it is valid.
+//!
+//! The directories of the HTTP keys API come first, so that `import` knows their TTLs when it reads their keys.
 
 use super::support::{
     client::Client,
@@ -13,14 +15,15 @@ use super::support::{
         progress::{self, RateLimit},
         requests::with_prefix,
         scan::{self, Scan},
-        ttl,
+        tree::Tree,
     },
     output::{Decode, Layout, lossless, row},
     rpc_error::REQUIRED_COMPACTED,
 };
+use bytes::Bytes;
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
 use rustix::{fs::OFlags, process::geteuid};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{
     ffi::OsString,
     fs::{self, File},
@@ -32,8 +35,8 @@ use std::{
 
 /// Write keys and values as lines of JSON, for import
 ///
-/// All keys are read at one revision. Bytes that are not UTF-8 are written in base64. History and users are not exported: use
-/// `snapshot save` for backups.
+/// All keys are read at one revision. Bytes that are not UTF-8 are written in base64. Directories and TTLs of the HTTP keys
+/// API are included. History and users are not exported: use `snapshot save` for backups.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Export only the keys that begin with this
@@ -72,14 +75,16 @@ impl Args {
         if output.decode() != Decode::Auto || self.file.is_none() && output.has_layout() && output.layout() != Layout::Ndjson {
             return Err(CliError::bad_args("export has only one format").hint("For others, use `quorate get --prefix --output`."));
         }
-        let range = with_prefix(&key::bytes(self.prefix.clone().unwrap_or_default()), self.rev);
-        ttl::warn_of_copies(client, &range).await?;
+        let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let Some(path) = &self.file else {
-            let mut scan = Scan::start(client, range).await?;
-            return self.copy(&mut scan, &mut |kvs| Ok(io::stdout().write_all(lines(kvs).as_bytes())?)).await;
+            let mut scan = Scan::start(client, with_prefix(&prefix, self.rev)).await?;
+            let tree = Tree::of_prefix(client, &prefix, scan.revision()).await?;
+            io::stdout().write_all(directory_lines(&tree).as_bytes())?;
+            return self.copy(&mut scan, &mut |kvs| Ok(io::stdout().write_all(lines(kvs, &tree).as_bytes())?)).await;
         };
-        let Checkpoint { keys, revision, .. } =
-            progress::until_signal(Box::pin(self.write_file(client, range, path))).await.map_err(|error| match error.kind() {
+        let Checkpoint { keys, revision, .. } = progress::until_signal(Box::pin(self.write_file(client, &prefix, path)))
+            .await
+            .map_err(|error| match error.kind() {
                 _ if !path.with_added_extension("resume").exists() => error,
                 kind if kind == Kind::BadArgs || error.to_string() == REQUIRED_COMPACTED => {
                     error.hint("Start again without --resume.")
@@ -90,7 +95,8 @@ impl Args {
         output.result(&text, row!["keys" => keys, "revision" => revision])
     }
 
-    async fn write_file(&self, client: &Client, range: RangeRequest, path: &Path) -> Result<Checkpoint, CliError> {
+    async fn write_file(&self, client: &Client, prefix: &Bytes, path: &Path) -> Result<Checkpoint, CliError> {
+        let range = with_prefix(prefix, self.rev);
         if path.exists() && !path.is_file() {
             return Err(CliError::bad_args(format!("{} is not a regular file", path.display())));
         }
@@ -108,10 +114,16 @@ impl Args {
             return Err(CliError::bad_args("the interrupted export is of another cluster, prefix or revision"));
         }
         (state.cluster_id, state.revision) = (scan.cluster_id, scan.revision());
+        let tree = Tree::of_prefix(client, prefix, state.revision).await?;
         let mut file = open(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
+        if state.bytes == 0 {
+            let text = directory_lines(&tree);
+            file.write_all(text.as_bytes()).and_then(|()| file.sync_data()).map_err(CliError::of_file(&partial))?;
+            state.bytes = text.len() as u64;
+        }
         state.save(&resume).map_err(CliError::of_file(&resume))?;
         let mut write = |kvs: &[KeyValue]| {
-            let text = lines(kvs);
+            let text = lines(kvs, &tree);
             file.write_all(text.as_bytes()).and_then(|()| file.sync_data()).map_err(CliError::of_file(&partial))?;
             state.next_key = scan::after(&kvs.last().expect("a step has keys").key).into();
             state.keys += kvs.len() as u64;
@@ -174,12 +186,23 @@ fn open(path: &Path, valid: u64) -> io::Result<File> {
     Ok(file)
 }
 
-fn lines(kvs: &[KeyValue]) -> String {
+fn directory_lines(tree: &Tree) -> String {
+    tree.directories.iter().fold(String::new(), |text, (key, ttl)| text + &with_ttl(json!({"directory": lossless(key)}), *ttl))
+}
+
+fn with_ttl(mut line: Value, ttl: Option<u64>) -> String {
+    if let Some(ttl) = ttl {
+        line["expires_millis"] = ttl.into();
+    }
+    line.to_string() + "\n"
+}
+
+fn lines(kvs: &[KeyValue], tree: &Tree) -> String {
     kvs.iter().fold(String::new(), |text, kv| {
         let mut line = json!({"key": lossless(&kv.key), "value": lossless(&kv.value)});
         if kv.lease != 0 {
             line["lease"] = Hex16(kv.lease).to_string().into();
         }
-        text + &line.to_string() + "\n"
+        text + &with_ttl(line, tree.ttl(kv))
     })
 }

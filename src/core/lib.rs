@@ -53,6 +53,7 @@ mod server;
 mod watch;
 
 pub use api::json_gateway::openapi::document as openapi_document;
+pub use quorate_state::tree::entries::is_entry_key;
 
 /// The parts of the client port that the gRPC proxy uses too, so that both serve the same clients.
 pub mod client_port {

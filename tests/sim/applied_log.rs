@@ -61,6 +61,7 @@ impl AppliedLog {
             Command::Auth(change) => self.auth_decision(change, entry.index),
             // There are no HTTP requests in the simulator.
             Command::Tree(_)
+            | Command::TreeTxn(_)
             | Command::Quota(_)
             | Command::Downgrade(_)
             | Command::LeaseExpire(_)

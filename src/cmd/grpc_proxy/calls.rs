@@ -23,8 +23,15 @@ use super::{
 
 /// The gRPC packages that are forwarded. Others are refused, because the proxy could not add the
 /// namespace to their keys.
-const PACKAGES: [&str; 5] =
-    ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb.", "/grpc.health.v1.Health/Check", "/quorate.storage.Storage/Expiring"];
+const PACKAGES: [&str; 7] = [
+    "/etcdserverpb.",
+    "/v3lockpb.",
+    "/v3electionpb.",
+    "/grpc.health.v1.Health/Check",
+    "/quorate.storage.Storage/ReadTree",
+    "/quorate.storage.Storage/ReadTreeChanges",
+    "/quorate.storage.Storage/WriteTree",
+];
 /// Headers that are not forwarded. They describe the client's encoding, which is not the proxy's.
 const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accept-encoding"];
 /// A request that exceeds the limit by up to this many bytes is still read. It can then be refused
@@ -105,8 +112,8 @@ async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Stat
         "Range" => kv::range(proxy, call, request).await,
         "Put" | "DeleteRange" | "Txn" => kv::write(proxy, call, request).await,
         "MemberList" if !proxy.flags.advertise_client_url.is_empty() => registry::member_list(proxy, call).await,
-        "Authenticate" | "Check" | "Expiring" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive" | "MemberList"
-        | "Status" => proxy.upstream.unary(call, request).await,
+        "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive" | "MemberList" | "ReadTree"
+        | "ReadTreeChanges" | "Status" => proxy.upstream.unary(call, request).await,
         _ => {
             // The other methods may change keys, history or permissions.
             scopeguard::defer!(proxy.cache.lock().clear());

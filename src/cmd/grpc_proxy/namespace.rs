@@ -8,6 +8,7 @@ use quorate_proto::{
         RangeStreamResponse, TxnRequest, TxnResponse, request_op::Request, response_op::Response,
     },
     mvccpb::KeyValue,
+    storage::{ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry, WriteTreeRequest},
     v3electionpb::{CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ResignRequest},
     v3lockpb::{LockRequest, LockResponse, UnlockRequest},
 };
@@ -24,7 +25,7 @@ impl Namespace {
     pub(crate) fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
-            "Range" | "RangeStream" | "Expiring" => {
+            "Range" | "RangeStream" => {
                 edit(&message, |range: &mut RangeRequest| self.add_if_given(&mut range.key, &mut range.range_end))
             }
             "Put" => edit(&message, |put: &mut PutRequest| self.add_if_given(&mut put.key, &mut Bytes::new())),
@@ -32,6 +33,18 @@ impl Namespace {
                 edit(&message, |delete: &mut DeleteRangeRequest| self.add_if_given(&mut delete.key, &mut delete.range_end))
             }
             "Txn" => edit(&message, |txn| self.add_to_txn(txn)),
+            "ReadTree" => edit(&message, |read: &mut ReadTreeRequest| {
+                read.keys.iter_mut().chain([&mut read.prefix]).for_each(|key| self.add(key));
+            }),
+            // Stored records would show all keys.
+            "ReadTreeChanges" if decode::<TreeChangesRequest>(&message)?.as_stored => {
+                Err(Status::unimplemented("the proxy does not forward stored records to a namespace"))
+            }
+            "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesRequest| self.add(&mut read.prefix)),
+            "WriteTree" => edit(&message, |write: &mut WriteTreeRequest| {
+                write.txn.iter_mut().for_each(|txn| self.add_to_txn(txn));
+                write.entries.iter_mut().for_each(|entry| self.add(&mut entry.key));
+            }),
             "Lock" => edit(&message, |lock: &mut LockRequest| self.add(&mut lock.name)),
             "Unlock" => edit(&message, |unlock: &mut UnlockRequest| self.add(&mut unlock.key)),
             "Campaign" => edit(&message, |campaign: &mut CampaignRequest| self.add(&mut campaign.name)),
@@ -52,6 +65,10 @@ impl Namespace {
             "Put" => edit(&message, |put: &mut PutResponse| self.remove_from(&mut put.prev_kv)),
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| self.remove_from(&mut delete.prev_kvs)),
             "Txn" => edit(&message, |txn| self.remove_from_txn(txn)),
+            "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| self.remove_from_entries(&mut read.entries)),
+            "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesResponse| {
+                read.revisions.iter_mut().for_each(|changed| self.remove_from_entries(&mut changed.entries));
+            }),
             "LeaseTimeToLive" => edit(&message, |lease: &mut LeaseTimeToLiveResponse| {
                 lease.keys.retain(|key| key.starts_with(&self.0));
                 lease.keys.iter_mut().for_each(|key| self.remove(key));
@@ -92,6 +109,12 @@ impl Namespace {
         if key.starts_with(&self.0) {
             key.advance(self.0.len());
         }
+    }
+
+    /// Leaves out the directories that contain the whole namespace.
+    fn remove_from_entries(&self, entries: &mut Vec<TreeEntry>) {
+        entries.retain(|entry| entry.key.strip_prefix(&self.0[..]).is_some_and(|key| !matches!(key, b"" | b"/")));
+        entries.iter_mut().for_each(|entry| self.remove(&mut entry.key));
     }
 
     fn in_leader(&self, leader: &mut Option<LeaderKey>, change: fn(&Self, &mut Bytes)) {

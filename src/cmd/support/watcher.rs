@@ -40,6 +40,8 @@ pub(crate) struct Watcher<'c> {
     /// progress.
     unsent: VecDeque<WatchRequest>,
     warned: bool,
+    /// After this time without a reply, a progress notification is requested.
+    pub progress_after: Option<Duration>,
 }
 
 struct Entry {
@@ -57,7 +59,15 @@ struct Stream {
 
 impl<'c> Watcher<'c> {
     pub(crate) fn new(client: &'c Client) -> Self {
-        Self { client, entries: Vec::new(), stream: None, ready: VecDeque::new(), unsent: VecDeque::new(), warned: false }
+        Self {
+            client,
+            entries: Vec::new(),
+            stream: None,
+            ready: VecDeque::new(),
+            unsent: VecDeque::new(),
+            warned: false,
+            progress_after: None,
+        }
     }
 
     /// Watches one key from a revision on.
@@ -77,7 +87,7 @@ impl<'c> Watcher<'c> {
 
     /// Requests a progress notification. It arrives as a reply without events.
     pub(crate) fn ask_progress(&mut self) {
-        let request = WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) };
+        let request = progress_request();
         // One queued request is enough, because it is answered with the progress at that later time.
         if !self.unsent.contains(&request) {
             self.unsent.push_back(request);
@@ -108,6 +118,10 @@ impl<'c> Watcher<'c> {
                     continue;
                 }
                 message = stream.replies.message() => message,
+                () = sleep(self.progress_after.unwrap_or_default()), if self.progress_after.is_some() && self.unsent.is_empty() => {
+                    self.unsent.push_back(progress_request());
+                    continue;
+                }
             };
             match message {
                 Ok(Some(reply)) => self.deliver(reply),
@@ -221,6 +235,10 @@ impl Entry {
     fn mark_delivered(&mut self, revision: i64) {
         self.watch.start_revision = self.watch.start_revision.max(revision + 1);
     }
+}
+
+fn progress_request() -> WatchRequest {
+    WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) }
 }
 
 fn create_request(watch: &Watch) -> WatchRequest {

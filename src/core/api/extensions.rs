@@ -1,13 +1,14 @@
 //! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, the
-//! TTLs of the v2 API, the repair of members, and the end of etcd mode.
+//! directories and TTLs of the v2 API, the repair of members, and the end of etcd mode.
 
 use std::time::Duration;
 
 use quorate_proto::{
-    etcdserverpb::alarm_request::AlarmAction,
+    etcdserverpb::{TxnResponse, alarm_request::AlarmAction},
     storage::{
-        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse, ExpiringRequest, ExpiringResponse,
-        ListQuotasRequest, Quota, Quotas, RepairRequest, RepairResponse, UsageRequest, UsageResponse, storage_server,
+        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse, ListQuotasRequest, Quota, Quotas,
+        ReadTreeRequest, ReadTreeResponse, RepairRequest, RepairResponse, TreeChangesRequest, TreeChangesResponse, UsageRequest,
+        UsageResponse, WriteTreeRequest, storage_server,
     },
 };
 use tonic::{Request, Response, Status};
@@ -19,6 +20,7 @@ use super::grpc::{
     error::{ApiError, read_result},
     reads::admit_long_read,
 };
+use super::kv::tree;
 use crate::{
     security::{audit::Change, users::Caller},
     server::{ServerHandle, corruption::has_quorum_without},
@@ -26,11 +28,9 @@ use crate::{
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
-    key_range::KeyRange,
     membership::format_of,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
-    tree::Scope,
 };
 use quorate_storage::backend::BackendError;
 
@@ -144,21 +144,19 @@ impl storage_server::Storage for ExtensionsService {
         Ok(self.quotas())
     }
 
-    async fn expiring(&self, request: Request<ExpiringRequest>) -> Result<Response<ExpiringResponse>, Status> {
-        let (credentials, ExpiringRequest { key, range_end, revision }) = accept_request(&self.server, request)?;
-        let server = self.server.clone();
-        server.linearizable().await?;
-        credentials.authorize(&server, |auth, author| auth.check_range(author, &key, &range_end)).await?;
-        let (range, turn) = (KeyRange::new(&key, &range_end), admit_long_read(&server, &credentials).await?);
-        run_blocking(move || {
-            let _turn = turn;
-            // The history of the tree may be shorter than that of the keys.
-            let revision = if revision > 0 { revision.max(server.state.tree.records.read().oldest()) } else { 0 };
-            let ((key, directory), _) =
-                read_result(&server, server.state.tree.read_at(revision, Scope::ALL, |tree| tree.expiring(&range)))?;
-            Ok(Response::new(ExpiringResponse { key, directory, uses_v2: server.state.tree.records.read().is_used() }))
-        })
-        .await
+    async fn read_tree(&self, request: Request<ReadTreeRequest>) -> Result<Response<ReadTreeResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        tree::read(self.server.clone(), credentials, request).await.map(Response::new)
+    }
+
+    async fn read_tree_changes(&self, request: Request<TreeChangesRequest>) -> Result<Response<TreeChangesResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        tree::read_changes(self.server.clone(), credentials, request).await.map(Response::new)
+    }
+
+    async fn write_tree(&self, request: Request<WriteTreeRequest>) -> Result<Response<TxnResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        tree::write(self.server.clone(), credentials, request).await.map(Response::new)
     }
 
     async fn repair(&self, request: Request<RepairRequest>) -> Result<Response<RepairResponse>, Status> {

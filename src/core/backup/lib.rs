@@ -41,6 +41,7 @@ mod snapshot;
 mod store;
 #[cfg(test)]
 mod tests;
+mod tree;
 mod verify;
 
 pub use catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX};

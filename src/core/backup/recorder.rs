@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use prost::Message;
-use quorate_proto::mvccpb::Event;
+use quorate_proto::{mvccpb::Event, storage::TreeRevision};
 use quorate_state::etcd::Users;
 
 use crate::{
@@ -119,6 +119,13 @@ impl Recorder {
         self.is_within_revision = true;
         self.digests[1].add(&event);
         self.write(time, Content::Event(event))
+    }
+
+    /// Begins a revision with its changes of directories and TTLs.
+    pub fn tree(&mut self, changed: TreeRevision, now: Millis) -> Result<()> {
+        let time = self.polls.iter().find(|(_, poll)| poll.revision >= changed.revision).map_or(now, |(time, _)| *time);
+        self.is_within_revision = true;
+        self.write(time, Content::Tree(changed))
     }
 
     /// Notes that all events up to `revision` have arrived.

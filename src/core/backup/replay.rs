@@ -126,6 +126,11 @@ impl Replay {
             match content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))? {
                 Content::Event(event) => self.event(event, time, segment)?,
                 Content::Poll(poll) => self.poll(poll, time),
+                Content::Tree(changed) => {
+                    if (self.base.last + 1..=segment.last).contains(&changed.revision) && self.reach(changed.revision, time) {
+                        self.state.tree.add(&changed).map_err(|error| segment.damaged(error))?;
+                    }
+                }
                 Content::Hash(hash) => self.add_hash(hash),
                 Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => {
                     let earlier = std::mem::replace(&mut self.passwords, users).users;
@@ -220,9 +225,6 @@ impl Replay {
     pub(crate) fn finish(mut self, purpose: Purpose, warn: &dyn Fn(String)) -> Result<Rebuilt> {
         if let Moment::Revision(revision) = self.moment {
             self.revision = revision;
-        }
-        if self.state.has_tree && self.revision > self.base.last {
-            warn("the HTTP keys API was in use: empty directories are lost, and directories and newer files have no TTL".into());
         }
         self.settle_leases(warn);
         self.settle_users(warn);

@@ -9,7 +9,10 @@
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 
 use prost::Message;
-use quorate_proto::{mvccpb::Event, storage::Quotas};
+use quorate_proto::{
+    mvccpb::Event,
+    storage::{Quotas, TreeRevision},
+};
 use quorate_state::etcd::Users;
 
 use crate::{
@@ -27,7 +30,7 @@ pub(crate) struct Entry {
     /// A time at which the cluster had this change. It never falls within a history.
     #[prost(int64, tag = "1")]
     pub time: Millis,
-    #[prost(oneof = "Content", tags = "2, 3, 4, 5")]
+    #[prost(oneof = "Content", tags = "2, 3, 4, 5, 6")]
     pub content: Option<Content>,
 }
 
@@ -42,6 +45,9 @@ pub(crate) enum Content {
     /// The users of a snapshot. Only a snapshot has the hashes of their passwords.
     #[prost(message, tag = "5")]
     Passwords(Users),
+    /// The changed directories and TTLs of the HTTP keys API. They come before the events of their revision.
+    #[prost(message, tag = "6")]
+    Tree(TreeRevision),
 }
 
 /// What a watch does not show, as read about once a second. Its entry follows the events up to its revision.
@@ -66,7 +72,7 @@ pub struct Poll {
     #[prost(message, optional, tag = "7")]
     pub users: Option<Users>,
     /// The limits of all prefix quotas, if they have changed. etcd has none.
-    #[prost(message, optional, tag = "10")]
+    #[prost(message, optional, tag = "8")]
     pub quotas: Option<Quotas>,
 }
 

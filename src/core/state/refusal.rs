@@ -33,6 +33,9 @@ pub enum Refusal {
     /// The key has the name of a record of the tree, and the cluster still stores those as keys.
     #[error("the key is reserved")]
     ReservedKey,
+    /// A file and a directory of the tree have the same path, and both would need its TTL.
+    #[error("a file and a directory would share a TTL")]
+    SharedTtl,
     /// etcd does not know the command, and the way back to etcd is still open.
     #[error("the cluster is in etcd mode; this needs `quorate migrate finish`")]
     EtcdMode,

@@ -83,44 +83,17 @@ async fn quota_and_alarms_apply() {
     assert_eq!(client.ask("DELETE", "/a?dir=true", "").await.1["cause"], "etcdserver: corrupt cluster");
 }
 
-/// Runs a command that must succeed, and returns whether it has warned of a TTL.
-async fn warns_of_ttl(cluster: &Cluster, args: &[&str]) -> bool {
-    let output = output(&mut quorate(&cluster.endpoints(), args)).await;
-    assert!(output.status.success(), "{args:?}: {output:?}");
-    String::from_utf8_lossy(&output.stderr).contains("TTL of the HTTP keys API")
-}
-
 #[tokio::test]
-async fn commands_that_lose_a_ttl_warn() {
+async fn export_for_etcd_warns_of_ttls() {
     let cluster = Cluster::single().await;
-    let client = Client::of(&cluster.members[0]);
-    let forms =
-        [("/plain/a", ""), ("/file/a", "ttl=1000"), ("/dir", "dir=true&ttl=1000"), ("/dir/sub/a", ""), ("/was/a", "ttl=1000")];
-    for (key, form) in forms {
-        client.put(key, form).await;
-    }
-    put(&mut cluster.clients().await, "/was/a", "permanent").await;
+    Client::of(&cluster.members[0]).put("/lock", "ttl=1000").await;
     let [backup, for_etcd] = ["backup.db", "etcd"].map(|name| cluster.dir().join(name).display().to_string());
-    for (line, warns) in [
-        ("cp -r /plain /1", false),
-        ("cp -r /was /2", false),
-        ("cp -r /file /3", true),
-        ("cp /file/a /4", true),
-        ("cp -r /dir/sub /5", true),
-        ("export /plain/", false),
-        ("export /di", true),
-        ("export", true),
-        ("cas /dir/sub/a new --if-value=", false),
-        (&format!("snapshot save {backup}"), false),
-        (&format!("migrate export {backup} --data-dir={for_etcd}"), true),
-        ("mv /dir/sub/a /6", true),
-        ("cp /plain/a /file/a --overwrite --dry-run", true),
-        ("cas /file/a new --if-value=", true),
-        ("cp /file/a /7", false),
-        ("export /file/ --rev=3", true),
-    ] {
-        assert_eq!(warns_of_ttl(&cluster, &line.split(' ').collect::<Vec<_>>()).await, warns, "{line}");
-    }
+    run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
+    let output = output(&mut quorate(&[], &["migrate", "export", &backup, "--data-dir", &for_etcd])).await;
+    assert!(
+        output.status.success() && String::from_utf8_lossy(&output.stderr).contains("TTL of the HTTP keys API"),
+        "{output:?}"
+    );
 }
 
 /// Regression test: a user who could write below `!v2/` made the server delete any key.

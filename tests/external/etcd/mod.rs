@@ -10,6 +10,7 @@ mod patroni;
 mod requests;
 mod runbooks;
 mod settings;
+mod ttls;
 
 use crate::{
     common::{Cluster, ServerCommand},

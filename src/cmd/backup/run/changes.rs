@@ -10,6 +10,7 @@ use std::{collections::VecDeque, time::Duration};
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion},
     mvccpb::Event,
+    storage::TreeRevision,
 };
 use tokio::{
     sync::mpsc,
@@ -18,6 +19,7 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status, Streaming};
 
+use super::tree::TreeFeed;
 use crate::cmd::support::{
     client::{Connection, require_leader},
     watcher,
@@ -29,7 +31,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) enum Change {
     Event(i64, Event),
-    /// The revision of the last event has no further events.
+    /// The changes of directories and TTLs. They come before the events of their revision.
+    Tree(TreeRevision),
+    /// This revision has no further changes.
     Complete(i64),
     /// The server reports that all events up to this revision were sent.
     Progress(i64),
@@ -44,6 +48,8 @@ pub(super) struct Changes {
     /// The revision whose end has not arrived.
     open: Option<i64>,
     pub last_reply: Instant,
+    /// `None` while only events are needed.
+    pub tree: Option<TreeFeed>,
 }
 
 impl Changes {
@@ -56,7 +62,12 @@ impl Changes {
         let mut request = Request::new(ReceiverStream::new(receiver));
         require_leader(&mut request);
         let replies = connection.clone().watch().watch(request).await?.into_inner();
-        Ok(Self { requests, replies, ready: VecDeque::new(), open: None, last_reply: Instant::now() })
+        Ok(Self { requests, replies, ready: VecDeque::new(), open: None, last_reply: Instant::now(), tree: None })
+    }
+
+    /// Whether the server makes revisions without events. Only a request for progress shows them.
+    pub(super) fn has_silent_revisions(&self) -> bool {
+        self.tree.as_ref().is_some_and(|tree| tree.is_quorate)
     }
 
     pub(super) fn ask_progress(&self) {
@@ -68,6 +79,9 @@ impl Changes {
     /// Cancel-safe.
     pub(super) async fn next(&mut self) -> Result<Change, Status> {
         loop {
+            if let Some(tree) = &mut self.tree {
+                tree.insert_into(&mut self.ready).await?;
+            }
             if let Some(change) = self.ready.pop_front() {
                 return Ok(change);
             }

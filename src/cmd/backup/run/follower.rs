@@ -18,6 +18,7 @@ use super::{
     changes::{Change, Changes, SILENCE_MAX},
     polls::{Polled, hashes, polls},
     snapshots::{Schedule, download},
+    tree::TreeFeed,
     uploads::Uploads,
 };
 use crate::cmd::support::{
@@ -124,7 +125,10 @@ impl Follower<'_> {
     async fn follow(&mut self, has_followed: &mut bool) -> Result<(), End> {
         let mut polls = pin!(polls(self.client, self.stop_at).fuse());
         let first = polls.select_next_some().await.map_err(|error| End::Unreachable(error.into()))?;
+        // The snapshot of a new history has the directories and TTLs up to the first poll.
+        let recorded = self.recorder.as_ref().map_or(first.poll.revision, |recorder| recorder.place().last);
         let Session { connection, mut changes, may_skip_to, is_quorate } = Box::pin(self.connect(&first)).await?;
+        changes.tree = Some(TreeFeed::new(self.client, recorded, is_quorate));
         *has_followed = true;
         let (mut hashes, mut downloading) = (pin!(hashes(&connection).fuse()), pin!(Fuse::terminated()));
         let (mut ticks, mut pace) = (interval(TICK), Pace::new());
@@ -145,6 +149,7 @@ impl Follower<'_> {
                         continue;
                     }
                     Change::Event(revision, _) => return Err(End::History(format!("revision {revision} has followed {last}"))),
+                    Change::Tree(changed) => recorder.tree(changed, pace.now()?)?,
                     Change::Complete(revision) => recorder.complete(revision)?,
                     Change::Progress(revision) if last < revision && revision <= may_skip_to => recorder.complete(revision)?,
                     Change::Progress(_) => {}
@@ -174,7 +179,7 @@ impl Follower<'_> {
                 },
                 _ = ticks.tick() => {
                     pace.now()?;
-                    if is_behind && changes.last_reply.elapsed() > TICK {
+                    if (is_behind || changes.has_silent_revisions()) && changes.last_reply.elapsed() > TICK {
                         changes.ask_progress();
                     }
                     if !is_behind {

@@ -9,6 +9,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`changes`] | the watch of all keys, as events and complete revisions |
+//! | [`tree`] | adds the changes of directories and TTLs of the HTTP keys API to the watch |
 //! | [`polls`] | what a watch does not show: leases, users, compactions and hashes |
 //! | [`follower`] | checks the history at each connection, and decides when to seal a segment or take a snapshot |
 //! | [`snapshots`] | when a snapshot is due, and its download |
@@ -18,6 +19,7 @@ mod changes;
 mod follower;
 mod polls;
 mod snapshots;
+mod tree;
 mod uploads;
 
 use std::{cell::Cell, sync::Arc, time::Duration};

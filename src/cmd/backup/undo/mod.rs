@@ -5,10 +5,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`directories`] | the directories and TTLs of the HTTP keys API |
 //! | [`namespace`] | the keys of a Kubernetes namespace, and the moment before its deletion |
 //! | [`objects`] | what Kubernetes needs when its objects are written behind its back |
 //! | [`writer`] | the conditional writes, and their leases |
 
+mod directories;
 mod namespace;
 mod objects;
 mod writer;
@@ -27,6 +29,7 @@ use crate::cmd::support::{
     keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
     terminal::confirm,
 };
+use directories::TreeUndo;
 pub(super) use namespace::{Namespace, parse_name};
 use writer::{Change, Writer};
 
@@ -45,17 +48,32 @@ pub(super) enum Selection {
     Namespace(Namespace),
 }
 
+/// The keys that differ from the moment, and stay as they are.
+#[derive(Default)]
+struct Skipped {
+    added: u64,
+    expired: u64,
+    /// The quoted keys of volume claims that were created again.
+    claims: Vec<String>,
+}
+
 impl Undo {
     pub(super) async fn run(self, session: &Session, rebuilt: Rebuilt) -> Result<(), CliError> {
         let keys = BackupKeys::read_matching(&path_of(&rebuilt.file), &|key| self.selection.contains(key))?;
-        self.check_moment(&keys)?;
-        let mut changes = self.compare(session, &keys).await?;
+        let tree = match &self.selection {
+            Selection::Prefix(prefix) => TreeUndo::compare(&session.client, &rebuilt, prefix, self.deletes_added).await?,
+            // Kubernetes does not use the HTTP keys API.
+            Selection::Namespace(_) => TreeUndo::default(),
+        };
+        self.check_moment(&keys, &tree)?;
+        let mut changes = self.compare(session, &keys, &tree).await?;
         self.selection.warn_of_longer_names(&changes, &keys)?;
         if let Selection::Namespace(namespace) = &self.selection {
             namespace.warn_of_lost_volumes(&session.client, &keys).await?;
         }
-        let count = progress::keys(changes.len() as u64);
-        if self.is_dry || changes.is_empty() {
+        let count = progress::keys_and_directories(changes.len() as u64, tree.directories());
+        let is_unchanged = changes.is_empty() && tree.directories() == 0;
+        if self.is_dry || is_unchanged {
             note(format_args!("{count} would be written or deleted; nothing was changed"));
             return Ok(());
         }
@@ -63,7 +81,7 @@ impl Undo {
             return Err(CliError::new(Kind::Unmet, "nothing was changed"));
         }
         objects::sort_owners_first(&mut changes, &keys)?;
-        let mut writer = Writer::new(&session.client, keys, rebuilt.leases);
+        let mut writer = Writer::new(&session.client, keys, tree, rebuilt.leases);
         let written = progress::until_signal(writer.write(&changes)).await;
         note(format_args!("{} of {count} written or deleted", writer.done));
         written.map_err(|error| error.hint("Run the command again for the remaining keys."))?;
@@ -75,10 +93,10 @@ impl Undo {
     }
 
     /// Refuses a moment that has nothing to write back. It is probably the wrong one, or the name is mistyped.
-    fn check_moment(&self, keys: &BackupKeys) -> Result<(), CliError> {
+    fn check_moment(&self, keys: &BackupKeys, tree: &TreeUndo) -> Result<(), CliError> {
         match &self.selection {
             Selection::Namespace(namespace) => namespace.check_saved(keys),
-            Selection::Prefix(prefix) if keys.names().next().is_none() && !self.deletes_added => {
+            Selection::Prefix(prefix) if keys.names().next().is_none() && tree.is_empty() && !self.deletes_added => {
                 let error = CliError::new(Kind::Unmet, format!("no key of that moment has the prefix {}", quote(prefix)));
                 Err(error.hint("Check --prefix, or name a moment before the deletion with --at or --rev."))
             }
@@ -87,29 +105,38 @@ impl Undo {
     }
 
     /// Shows the differences, and returns them in the order of their keys.
-    async fn compare(&self, Session { client, output }: &Session, keys: &BackupKeys) -> Result<Vec<Change>, CliError> {
+    async fn compare(
+        &self,
+        Session { client, output }: &Session,
+        keys: &BackupKeys,
+        tree: &TreeUndo,
+    ) -> Result<Vec<Change>, CliError> {
         let mut present = Scan::start(client, with_prefix(self.selection.prefix(), 0)).await?;
         let mut saved = keys.names().peekable();
         let mut list = output.list();
         let mut changes = Vec::new();
-        let mut added = 0;
-        let mut kept_claims = Vec::new();
+        let mut skipped = Skipped::default();
         loop {
             let next_present = self.selection.next_key(&mut present).await?;
             let Some(key) = next_present.iter().chain(saved.peek().copied()).min().cloned() else { break };
             let now = if next_present.as_ref() == Some(&key) { present.next().await? } else { None };
             let then = saved.next_if_eq(&&key).map_or(Ok(None), |key| keys.get(key))?;
-            if now.as_ref().map(contents) == then.as_ref().map(contents) {
+            if then.is_none() && !self.deletes_added {
+                skipped.added += 1;
                 continue;
             }
-            if then.is_none() && !self.deletes_added {
-                added += 1;
+            if then.is_some() && tree.has_expired(&key) {
+                skipped.expired += 1;
+                continue;
+            }
+            let has_other_ttl = now.as_ref().is_some_and(|kv| tree.differs(kv));
+            if now.as_ref().map(contents) == then.as_ref().map(contents) && !has_other_ttl {
                 continue;
             }
             let is_another_object =
                 now.as_ref().zip(then.as_ref()).is_some_and(|(now, then)| objects::have_other_uids(now, then));
             if is_another_object && objects::is_volume_claim(&key) {
-                kept_claims.push(quote(&key));
+                skipped.claims.push(quote(&key));
                 continue;
             }
             changes.push(Change {
@@ -122,7 +149,7 @@ impl Undo {
             text_diff::print_change(output, &mut list, key, [now, then].map(|kv| Some(kv?.value)), !self.shows_values)?;
         }
         list.end()?;
-        explain(&changes, added, &kept_claims);
+        explain(&changes, &skipped);
         Ok(changes)
     }
 }
@@ -178,9 +205,12 @@ fn contents(kv: &KeyValue) -> (&Bytes, bool) {
 }
 
 /// Reports what the list of differences does not show.
-fn explain(changes: &[Change], added: u64, kept_claims: &[String]) {
-    if added > 0 {
-        note(format_args!("added since that moment, and kept without --delete-added: {}", progress::keys(added)));
+fn explain(changes: &[Change], skipped: &Skipped) {
+    if skipped.expired > 0 {
+        note(format_args!("not restored, because the TTL of that moment has ended: {}", progress::keys(skipped.expired)));
+    }
+    if skipped.added > 0 {
+        note(format_args!("added since that moment, and kept without --delete-added: {}", progress::keys(skipped.added)));
     }
     let replaced = changes.iter().filter(|change| change.deletes && change.writes).count() as u64;
     if replaced > 0 {
@@ -189,7 +219,7 @@ fn explain(changes: &[Change], added: u64, kept_claims: &[String]) {
             progress::keys(replaced)
         ));
     }
-    for claim in kept_claims {
+    for claim in &skipped.claims {
         note(format_args!(
             "Warning: {claim} was created again with another uid, and stays, because its deletion could delete its volume; \
              for the old claim, delete it with kubectl and run the command again"

@@ -8,6 +8,7 @@ use quorate_proto::etcdserverpb::{
     response_op::Response,
 };
 
+use super::directories::TreeUndo;
 use crate::cmd::support::{
     client::{Client, call},
     error::{CliError, note},
@@ -15,7 +16,8 @@ use crate::cmd::support::{
     keys::{
         backup_keys::BackupKeys,
         progress,
-        requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX, modified_at, run_if},
+        requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX, modified_at},
+        tree::run_if,
     },
 };
 
@@ -36,6 +38,7 @@ pub(super) struct Change {
 pub(super) struct Writer<'c> {
     client: &'c Client,
     keys: BackupKeys,
+    tree: TreeUndo,
     /// The TTLs of the moment's leases.
     ttls: BTreeMap<i64, i64>,
     /// For each of these leases, the one to use now.
@@ -60,10 +63,11 @@ struct Operation {
 }
 
 impl<'c> Writer<'c> {
-    pub(super) fn new(client: &'c Client, keys: BackupKeys, ttls: BTreeMap<i64, i64>) -> Self {
+    pub(super) fn new(client: &'c Client, keys: BackupKeys, tree: TreeUndo, ttls: BTreeMap<i64, i64>) -> Self {
         Self {
             client,
             keys,
+            tree,
             ttls,
             leases: HashMap::new(),
             batch: Vec::new(),
@@ -77,6 +81,7 @@ impl<'c> Writer<'c> {
     /// Makes all deletions, the last change first. Then it makes the writes in their order.
     pub(super) async fn write(&mut self, changes: &[Change]) -> Result<(), CliError> {
         let bar = progress::bar("Writing", Some(changes.len() as u64));
+        self.tree.write_directories(self.client).await?;
         for change in changes.iter().rev().filter(|change| change.deletes) {
             let request = Request::RequestDeleteRange(DeleteRangeRequest { key: change.key.clone(), ..Default::default() });
             self.add(Operation { key: change.key.clone(), revision: change.revision, request, completes: !change.writes })
@@ -95,7 +100,8 @@ impl<'c> Writer<'c> {
             self.add(Operation { key: change.key.clone(), revision, request, completes: true }).await?;
             bar.set_position(self.done);
         }
-        self.send().await
+        self.send().await?;
+        self.tree.remove_directories(self.client).await
     }
 
     /// Adds an operation to the batch. A full batch is sent first.
@@ -116,7 +122,9 @@ impl<'c> Writer<'c> {
         }
         let batch = std::mem::take(&mut self.batch);
         self.batch_bytes = 0;
-        let reply = run_if(self.client, Vec::new(), batch.iter().map(Operation::transaction).collect()).await?;
+        let puts = batch.iter().filter(|operation| matches!(operation.request, Request::RequestPut(_)));
+        let entries = self.tree.entries_for(&puts.map(|operation| operation.key.clone()).collect::<Vec<_>>());
+        let reply = run_if(self.client, Vec::new(), batch.iter().map(Operation::transaction).collect(), entries).await?;
         for (operation, answer) in batch.into_iter().zip(reply.responses) {
             if matches!(answer.response, Some(Response::ResponseTxn(txn)) if txn.succeeded) {
                 self.done += u64::from(operation.completes);

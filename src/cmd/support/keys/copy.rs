@@ -2,18 +2,21 @@
 //!
 //! A first pass checks that no target exists, so that a refusal usually changes nothing. The second
 //! pass writes, and each of its transactions checks again.
+//!
+//! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories and TTLs for that.
 
 use super::{
     children::directory,
+    copy_tree::{Names, TreeCopy},
     progress,
     requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
     scan::Scan,
-    ttl,
+    tree,
 };
 use crate::cmd::support::{
     client::Client,
     context::Session,
-    error::{CliError, Kind},
+    error::{CliError, Kind, note},
     gotext::quote,
     key,
     output::{Cell, row},
@@ -41,6 +44,10 @@ pub(crate) struct CopyArgs {
     #[arg(long)]
     overwrite: bool,
 
+    /// Drop the TTLs of the HTTP keys API, so that the new keys do not expire
+    #[arg(long)]
+    permanent: bool,
+
     /// List the old and new names, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -65,28 +72,38 @@ impl CopyArgs {
         let (key, range_end) = key::open_range(source.clone(), self.recursive, false);
         let range = RangeRequest { key, range_end, ..Default::default() };
         let mut names = Scan::start(client, RangeRequest { keys_only: true, ..range.clone() }).await?;
-        if names.count == 0 {
-            let error = CliError::new(Kind::General, format!("{} does not exist", quote(&source)));
+        let mut job = CopyJob { client, source, target, mode, overwrite: self.overwrite, permanent: self.permanent, done: 0 };
+        let tree = job.plan_tree(&range, &names).await?;
+        if names.count == 0 && tree.sources.is_empty() {
+            let error = CliError::new(Kind::General, format!("{} does not exist", quote(&job.source)));
             return Err(if self.recursive { error } else { error.hint("For a directory, use --recursive.") });
         }
-        let mut job = CopyJob { client, source, target, mode, overwrite: self.overwrite, done: 0 };
-        let (mut plan, mut overwrites) = (output.list(), ttl::Overwrites::default());
+        let mut plan = output.list();
+        for source in tree.sources.iter().filter(|_| self.dry_run) {
+            plan.push(row!["source" => Cell::Key(source.clone()), "target" => Cell::Key(job.renamed(source))])?;
+        }
         while let Some(batch) = job.next_batch(&mut names).await? {
             job.check_targets(&batch).await?;
-            for (_, target) in batch.iter().filter(|_| self.overwrite) {
-                overwrites.check(client, target).await?;
-            }
+            tree.entries_for(&batch)?;
             for (kv, target) in batch.into_iter().filter(|_| self.dry_run) {
                 plan.push(row!["source" => Cell::Key(kv.key), "target" => Cell::Key(target)])?;
             }
         }
-        ttl::warn_of_copies(client, &range).await?;
+        if tree.loses_directories {
+            note("Warning: the new names are no paths of the HTTP keys API, so empty directories are left out");
+        }
+        if let Some(directory) = &tree.inherited_from {
+            note(format_args!("Warning: the new keys get the TTL of {}, unless --permanent is given", quote(directory)));
+        }
         if self.dry_run {
             return plan.end();
         }
         let (verb, advice) = if mode == Mode::Move { ("Moved", "") } else { ("Copied", " with --overwrite") };
         match progress::until_signal(Box::pin(job.write(range))).await {
-            Ok(()) => output.result(&format!("{verb} {}", progress::keys(job.done)), row!["keys" => job.done]),
+            Ok(directories) => {
+                let what = progress::keys_and_directories(job.done, directories);
+                output.result(&format!("{verb} {what}"), row!["keys" => job.done, "directories" => directories])
+            }
             Err(error) if job.done == 0 => Err(error),
             Err(error) => {
                 Err(error.hint(format!("{verb} at least {}. Run the command again{advice} to finish.", progress::keys(job.done))))
@@ -104,14 +121,31 @@ struct CopyJob<'c> {
     target: Bytes,
     mode: Mode,
     overwrite: bool,
+    permanent: bool,
     done: u64,
 }
 
 impl CopyJob<'_> {
+    fn renamed(&self, key: &[u8]) -> Bytes {
+        [&self.target[..], &key[self.source.len()..]].concat().into()
+    }
+
+    /// Plans the directories and TTLs of the revision that `scan` reads.
+    async fn plan_tree(&self, range: &RangeRequest, scan: &Scan<'_>) -> Result<TreeCopy, CliError> {
+        let is_recursive = !range.range_end.is_empty();
+        let tree = if is_recursive {
+            tree::Tree::of_prefix(self.client, &self.source, scan.revision()).await?
+        } else {
+            tree::Tree::of_keys(self.client, vec![self.source.clone()], scan.revision()).await?
+        };
+        let names = Names { source: &self.source, target: &self.target, is_recursive };
+        TreeCopy::plan(self.client, tree, names, self.permanent).await
+    }
+
     async fn next_batch(&self, scan: &mut Scan<'_>) -> Result<Option<Batch>, CliError> {
         let (mut batch, mut bytes) = (Batch::new(), 0);
         while let Some(kv) = scan.peek().await? {
-            let target: Bytes = [&self.target[..], &kv.key[self.source.len()..]].concat().into();
+            let target = self.renamed(&kv.key);
             bytes += 2 * (kv.key.len() + target.len()) + kv.value.len();
             if batch.len() == BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX && !batch.is_empty() {
                 break;
@@ -136,11 +170,15 @@ impl CopyJob<'_> {
         Ok(())
     }
 
-    async fn write(&mut self, range: RangeRequest) -> Result<(), CliError> {
+    /// Returns the number of directories.
+    async fn write(&mut self, range: RangeRequest) -> Result<u64, CliError> {
         let mut scan = Scan::start(self.client, range.clone()).await?;
+        let tree = self.plan_tree(&range, &scan).await?;
+        tree.create_targets(self.client).await?;
         let bar = progress::bar("Writing", Some(scan.count));
         while let Some(batch) = self.next_batch(&mut scan).await? {
             let (mut compares, mut writes, count) = (Vec::new(), Vec::new(), batch.len() as u64);
+            let entries = tree.entries_for(&batch)?;
             for (kv, target) in batch {
                 if !self.overwrite {
                     compares.push(requests::modified_at(&target, 0));
@@ -156,7 +194,7 @@ impl CopyJob<'_> {
                     writes.push(Request::RequestDeleteRange(DeleteRangeRequest { key: kv.key, ..Default::default() }));
                 }
             }
-            if !requests::run_if(self.client, compares, writes).await?.succeeded {
+            if !tree::run_if(self.client, compares, writes, entries).await?.succeeded {
                 return Err(CliError::new(Kind::Unmet, "another client has changed one of the keys"));
             }
             self.done += count;
@@ -168,7 +206,8 @@ impl CopyJob<'_> {
                 let text = format!("another client has created {} below {}", progress::keys(left as u64), quote(&self.source));
                 return Err(CliError::new(Kind::Unmet, text));
             }
+            tree.remove_sources(self.client, &self.source).await?;
         }
-        Ok(())
+        Ok(tree.targets.len() as u64)
     }
 }

@@ -58,3 +58,12 @@ pub(crate) async fn until_signal<T>(work: impl Future<Output = Result<T, CliErro
 pub(crate) fn keys(count: u64) -> String {
     format!("{count} key{}", if count == 1 { "" } else { "s" })
 }
+
+/// Like [`keys`], with a number of directories if there are any.
+pub(crate) fn keys_and_directories(count: u64, directories: u64) -> String {
+    match directories {
+        0 => keys(count),
+        1 => format!("{} and 1 directory", keys(count)),
+        _ => format!("{} and {directories} directories", keys(count)),
+    }
+}

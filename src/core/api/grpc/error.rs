@@ -84,13 +84,14 @@ pub enum ApiError {
     DowngradeInProgress,
     TooManyDamaged,
     ReservedKey,
+    SharedTtl,
     EtcdMode,
     Quota(PrefixQuotaRefusal),
 }
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 68] = [
+    pub const ALL: [Self; 69] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -158,6 +159,7 @@ impl ApiError {
         Self::DowngradeInProgress,
         Self::TooManyDamaged,
         Self::ReservedKey,
+        Self::SharedTtl,
         Self::EtcdMode,
     ];
 
@@ -246,6 +248,10 @@ impl ApiError {
                 FailedPrecondition,
                 "quorate: this key below !v2/ is reserved until all members run a current build; start or upgrade them",
             ),
+            Self::SharedTtl => (
+                FailedPrecondition,
+                "quorate: a key and a directory have the same path, and only one can have a TTL; delete or rename one of them",
+            ),
             Self::EtcdMode => (
                 FailedPrecondition,
                 "quorate: etcd lacks this feature, and the cluster can still go back to etcd; `quorate migrate finish` ends that",
@@ -282,6 +288,7 @@ impl From<Refusal> for ApiError {
             Refusal::Quota(refusal) => Self::Quota(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::ReservedKey => Self::ReservedKey,
+            Refusal::SharedTtl => Self::SharedTtl,
             Refusal::EtcdMode => Self::EtcdMode,
             Refusal::LeaseTtlTooLarge => Self::LeaseTtlTooLarge,
             Refusal::Auth(refusal) => refusal.into(),

@@ -6,6 +6,7 @@
 //! | [`range_stream`] | `RangeStream` |
 //! | [`writes`] | `Put`, `DeleteRange` and `Compact` |
 //! | [`txn`] | `Txn` |
+//! | [`tree`] | the calls of the service `Storage` for directories and TTLs of the v2 API |
 //! | [`validate`], [`duplicate_keys`] | the checks that need only the request |
 //! | [`encoding`] | the responses |
 //!
@@ -27,6 +28,7 @@ pub(crate) mod encoding;
 pub(crate) mod range;
 pub(crate) mod range_parts;
 pub(crate) mod range_stream;
+pub(crate) mod tree;
 pub(crate) mod txn;
 mod validate;
 pub(crate) mod writes;

@@ -4,6 +4,7 @@
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
 };
+use quorate_proto::storage::{TreeEntry, WriteTreeRequest, tree_entry::Action};
 use serde::Serialize;
 
 use quorate_state::{
@@ -11,7 +12,7 @@ use quorate_state::{
     apply::{Command, OpReply, Reply, TxnReply},
     auth::AuthCommand,
     prefix_quota::PrefixQuotaChange,
-    tree::{TreeReply, TreeWrite, path},
+    tree::{TreeReply, TreeWrite, entries::directory_path, path},
 };
 
 /// Characters of a login name that are logged; clients may send names of any length.
@@ -103,6 +104,14 @@ impl Change {
         change
     }
 
+    /// Describes a requested transaction with directories and TTLs.
+    pub(crate) fn tree_txn(write: &WriteTreeRequest) -> Self {
+        let mut change = Self::plain("txn");
+        write.txn.iter().for_each(|txn| change.add_txn(txn));
+        change.add_directories(&write.entries);
+        change
+    }
+
     /// Describes a command that is requested. Returns `None` for reads and for commands that
     /// members create themselves.
     pub(crate) fn of_command(command: &Command) -> Option<Self> {
@@ -110,6 +119,7 @@ impl Change {
             Command::Put(put) => Self::put(put),
             Command::DeleteRange(delete) => Self::delete(delete),
             Command::Txn(txn) => Self::txn(txn),
+            Command::TreeTxn(write) => Self::tree_txn(write),
             Command::Tree(write) => Self::of_tree(write, &write.path, write.recursive),
             Command::Compact(compact) => Self::compact(compact),
             Command::LeaseGrant(grant) => Self::of("lease grant", lease(grant.id)),
@@ -151,6 +161,12 @@ impl Change {
             (Command::Txn(txn), Reply::Op(OpReply::Txn(reply)) | Reply::OpTooLarge(OpReply::Txn(reply))) => {
                 let mut change = Self::plain("txn");
                 change.add_applied_txn(txn, reply);
+                change
+            }
+            (Command::TreeTxn(write), Reply::Op(OpReply::Txn(reply))) => {
+                let mut change = Self::plain("txn");
+                write.txn.iter().for_each(|txn| change.add_applied_txn(txn, reply));
+                change.add_directories(if reply.succeeded { &write.entries } else { &[] });
                 change
             }
             (Command::Tree(write), Reply::Tree(reply)) => return Some(Self::of_applied_tree(write, reply)),
@@ -259,6 +275,12 @@ impl Change {
                 (Some(Request::RequestTxn(nested)), OpReply::Txn(reply)) => self.add_applied_txn(nested, reply),
                 (other, _) => self.add_op(other.as_ref()),
             }
+        }
+    }
+
+    fn add_directories(&mut self, entries: &[TreeEntry]) {
+        for entry in entries.iter().filter(|entry| directory_path(&entry.key).is_some()) {
+            self.add(if entry.action() == Action::Remove { "delete directory" } else { "put directory" }, &entry.key, &[]);
         }
     }
 

@@ -202,6 +202,7 @@ pub(crate) fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost>
     let operations = match command {
         Command::Put(put) => reads.add_put(put),
         Command::Txn(txn) => reads.add_txn(txn),
+        Command::TreeTxn(write) => write.entries.len() + write.txn.as_ref().map_or(0, |txn| reads.add_txn(txn)),
         // Each key can be deleted only once, so repeated deletes are cheap.
         Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
         Command::Tree(write) if write.action() != Action::Expire => {

@@ -6,6 +6,7 @@ use prost::Message;
 use quorate_proto::{
     etcdserverpb::{AlarmRequest, CompactionRequest, LeaseGrantRequest, TxnRequest, alarm_request::AlarmAction},
     peer,
+    storage::tree_entry::Action,
 };
 
 use super::{
@@ -212,6 +213,13 @@ impl Applier {
             }
             Command::Txn(request) => self.txn(request, reads),
             Command::Tree(write) => self.tree(write, author, reads),
+            Command::TreeTxn(write) => {
+                let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+                match tree::transaction(&self.state, &mut txn, &mut self.state.lessor.write(), write, reads)? {
+                    Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
+                    Err(refusal) => Ok(Applied::refused(refusal)),
+                }
+            }
             Command::Compact(request) => Ok(self.compact(request)),
             Command::LeaseGrant(request) => Ok(self.lease_grant(request)),
             Command::LeaseRevoke(request) => self.lease_revoke(request.id),
@@ -275,6 +283,7 @@ impl Applier {
                 | Command::DeleteRange(_)
                 | Command::Txn(_)
                 | Command::Tree(_)
+                | Command::TreeTxn(_)
                 | Command::Compact(_)
                 | Command::LeaseGrant(_)
                 | Command::LeaseRevoke(_)
@@ -286,6 +295,7 @@ impl Applier {
         let grows = match command {
             Command::LeaseGrant(_) => true,
             Command::Tree(write) => write.action().stores(),
+            Command::TreeTxn(write) if write.entries.iter().any(|entry| entry.action() != Action::Remove) => true,
             _ => command.has_put(|_| true),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
@@ -344,7 +354,7 @@ impl Applier {
     fn update_tree(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
         let records = &self.state.tree.records;
         match (command, changes) {
-            (Command::Tree(_), _) => {}
+            (Command::Tree(_) | Command::TreeTxn(_), _) => {}
             (_, Some(RevisionChanges { revision, changes })) => {
                 let mut records = records.write();
                 if !records.has_table() {

@@ -18,6 +18,7 @@ use quorate_proto::{
         LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestHeader, RequestOp, TxnRequest, request_op::Request,
     },
     membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest},
+    storage::WriteTreeRequest,
 };
 
 use super::super::{
@@ -59,6 +60,8 @@ pub enum Command {
     Auth(AuthCommand),
     /// A write of the HTTP keys API.
     Tree(Box<TreeWrite>),
+    /// A transaction that also writes directories and TTLs of the HTTP keys API.
+    TreeTxn(Box<WriteTreeRequest>),
     Quota(PrefixQuotaChange),
     Downgrade(DowngradeInfoSetRequest),
     Format(FormatChange),
@@ -94,7 +97,7 @@ impl Command {
         match self {
             Self::Put(_) => "Put",
             Self::DeleteRange(_) => "DeleteRange",
-            Self::Txn(_) => "Txn",
+            Self::Txn(_) | Self::TreeTxn(_) => "Txn",
             Self::Compact(_) => "Compaction",
             Self::LeaseGrant(_) => "LeaseGrant",
             Self::LeaseRevoke(_) | Self::LeaseExpire(_) => "LeaseRevoke",
@@ -126,6 +129,7 @@ impl Command {
         match self {
             Self::Put(put) => matches(put),
             Self::Txn(txn) => in_txn(txn, matches),
+            Self::TreeTxn(write) => write.txn.as_ref().is_some_and(|txn| in_txn(txn, matches)),
             _ => false,
         }
     }
@@ -150,6 +154,7 @@ impl Command {
             Self::Quota(_) => 20_008,
             Self::Format(_) => 20_009,
             Self::EndEtcdMode => 20_010,
+            Self::TreeTxn(_) => 20_011,
             Self::Nothing => 1013,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
@@ -177,6 +182,7 @@ impl Command {
             Self::LeaseExpire(m) => m,
             Self::ClusterOrigin(m) => m,
             Self::Tree(m) => m,
+            Self::TreeTxn(m) => m,
             Self::Format(m) => m,
             Self::Nothing | Self::EndEtcdMode => &(),
             Self::Quota(m) => m,
@@ -205,6 +211,7 @@ impl Command {
             20_008 => Self::Quota(Message::decode(body)?),
             20_009 => Self::Format(Message::decode(body)?),
             20_010 => Self::EndEtcdMode,
+            20_011 => Self::TreeTxn(Message::decode(body)?),
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use quorate_proto::etcdserverpb::DeleteRangeRequest;
 
 use super::{
     super::{
@@ -12,7 +13,7 @@ use super::{
         membership::Membership,
         mvcc::MvccStore,
         refusal::Refusal,
-        tree::{Records, Tree, records::is_record},
+        tree::{Records, Tree, entries::directory_path, path, records::is_record},
     },
     command::Command,
 };
@@ -49,6 +50,14 @@ impl SharedState {
             Command::Put(put) => auth.check_put(author, put, &lessor.read())?,
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &lessor.read())?,
+            Command::TreeTxn(write) => {
+                write.txn.iter().try_for_each(|txn| auth.check_txn(author, txn, &lessor.read()))?;
+                // The TTL of a directory deletes all its keys. That of a file needs a put, which is checked above.
+                for directory in write.entries.iter().filter_map(|entry| directory_path(&entry.key)) {
+                    let (key, range_end) = path::range_below(&directory);
+                    auth.check_delete(author, &DeleteRangeRequest { key, range_end, prev_kv: false })?;
+                }
+            }
             Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &lessor.read())?,
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.

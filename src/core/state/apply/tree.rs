@@ -1,7 +1,10 @@
 //! Carries out writes of the [tree](super::super::tree), and moves its records to their table.
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest};
+use quorate_proto::{
+    etcdserverpb::{DeleteRangeRequest, PutRequest, TxnRequest},
+    storage::WriteTreeRequest,
+};
 
 use super::{
     super::{
@@ -9,14 +12,17 @@ use super::{
         mvcc::{RevisionChanges, WriteTxn},
         refusal::Refusal,
         tree::{
-            Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, old_format, path, plan,
+            Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, entries, old_format, path, plan,
             records::{DIRECTORY, Record, is_record},
         },
     },
     kv,
+    outcome::TxnReply,
     reads::Reads,
     shared_state::SharedState,
+    txn::{check_txn, run_txn},
 };
+use crate::prefix_quota::PlannedWrites;
 use quorate_storage::backend::BackendError;
 
 /// Plans a write and changes keys and records. A refused write changes nothing.
@@ -31,29 +37,92 @@ pub(crate) fn write(
     let planned = plan(Reader { tree: &state.tree, view: &txn.view(), scope }, write)?;
     let mut result = match planned {
         Ok(plan) => {
-            let has_table = state.tree.records.read().has_table();
-            let (of_records, of_keys): (Vec<_>, _) =
-                plan.changes.into_iter().partition(|change| has_table && !is_of_keys(change));
-            let versions = new_versions(&state.tree.records.read(), of_records, txn.main());
-            let directories = directories(&versions);
-            let planned_writes = || of_keys.iter().filter_map(planned_write).collect();
-            if let Err(refusal) = state.quotas.read().check(&state.store, planned_writes, &directories)? {
-                return Ok(Err(refusal));
-            }
-            of_keys.into_iter().try_for_each(|change| change_key(txn, lessor, change, reads))?;
-            txn.use_revision()?;
-            state.quotas.write().record_directories(&directories, txn.generation());
-            let mut records = state.tree.records.write();
-            versions.iter().for_each(|version| records.add(txn.main(), version, txn.generation()));
-            if !has_table {
-                old_format::follow(&mut records, txn.main(), txn.changes(), txn.generation())?;
-            }
+            let changes = match Changes::check(state, txn.main(), plan.changes, PlannedWrites::new())? {
+                Ok(changes) => changes,
+                Err(refusal) => return Ok(Err(refusal)),
+            };
+            changes.apply(state, txn, lessor, reads)?;
             Ok(plan.event)
         }
         Err(refusal) => Err(refusal),
     };
     limit_values(&mut result, reads);
     Ok(Ok(TreeReply { revision: txn.revision(), result, is_incomplete: reads.is_incomplete() }))
+}
+
+/// Runs a transaction, and writes directories and TTLs in its revision. A refused one changes nothing.
+pub(crate) fn transaction(
+    state: &SharedState,
+    txn: &mut WriteTxn<'_>,
+    lessor: &mut Lessor,
+    write: &WriteTreeRequest,
+    reads: &mut Reads,
+) -> Result<Result<TxnReply, Refusal>, BackendError> {
+    let empty = TxnRequest::default();
+    let request = write.txn.as_ref().unwrap_or(&empty);
+    let checked = match check_txn(txn, &state.store, lessor, request)? {
+        Ok(checked) => checked,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let writes = checked.planned_writes(request);
+    let chosen = write.entries.iter().filter(|entry| checked.succeeds() || entries::directory_path(&entry.key).is_none());
+    let changes = match entries::plan(Reader { tree: &state.tree, view: &txn.view(), scope: Scope::ALL }, chosen, &writes)? {
+        Ok(changes) => Changes::check(state, txn.main(), changes, writes)?,
+        Err(refusal) => Err(refusal),
+    };
+    let changes = match changes {
+        Ok(changes) => changes,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let reply = run_txn(txn, lessor, request, &checked, reads)?;
+    changes.apply(state, txn, lessor, reads)?;
+    Ok(Ok(TxnReply { revision: txn.revision(), ..reply }))
+}
+
+/// Changes of keys and records that fit into the prefix quotas.
+struct Changes {
+    of_keys: Vec<KeyChange>,
+    versions: Vec<Record>,
+}
+
+impl Changes {
+    /// Checks the changes of revision `main`, together with its other `writes`.
+    fn check(
+        state: &SharedState,
+        main: i64,
+        changes: Vec<KeyChange>,
+        writes: PlannedWrites,
+    ) -> Result<Result<Self, Refusal>, BackendError> {
+        let has_table = state.tree.records.read().has_table();
+        let (of_records, of_keys): (Vec<_>, Vec<_>) = changes.into_iter().partition(|change| has_table && !is_of_keys(change));
+        let versions = new_versions(&state.tree.records.read(), of_records, main);
+        let planned_writes = || writes.into_iter().chain(of_keys.iter().filter_map(planned_write)).collect();
+        let verdict = state.quotas.read().check(&state.store, planned_writes, &directories(&versions))?;
+        Ok(verdict.map(|()| Self { of_keys, versions }))
+    }
+
+    /// Carries them out. Files that `txn` has changed before lose their old TTLs.
+    fn apply(
+        self,
+        state: &SharedState,
+        txn: &mut WriteTxn<'_>,
+        lessor: &mut Lessor,
+        reads: &mut Reads,
+    ) -> Result<(), BackendError> {
+        let earlier = txn.changes().len();
+        self.of_keys.into_iter().try_for_each(|change| change_key(txn, lessor, change, reads))?;
+        if !self.versions.is_empty() {
+            txn.use_revision()?;
+        }
+        state.quotas.write().record_directories(&directories(&self.versions), txn.generation());
+        let mut records = state.tree.records.write();
+        if !records.has_table() {
+            return old_format::follow(&mut records, txn.main(), txn.changes(), txn.generation());
+        }
+        records.remove_ttls(txn.main(), &txn.changes()[..earlier], txn.generation());
+        self.versions.iter().for_each(|version| records.add(txn.main(), version, txn.generation()));
+        Ok(())
+    }
 }
 
 /// Moves the records from the keys to their table. It deletes these keys in one revision, if there

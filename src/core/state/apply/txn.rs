@@ -28,6 +28,11 @@ pub struct CheckedTxn {
 }
 
 impl CheckedTxn {
+    /// Whether the outermost compares hold.
+    pub(crate) fn succeeds(&self) -> bool {
+        self.path[0]
+    }
+
     /// Returns the puts and the deletes of single keys in the chosen branches, for prefix quotas.
     pub(crate) fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
         let mut writes = PlannedWrites::new();

@@ -13,9 +13,9 @@ use super::{
     error::{Result, damaged},
     export::{Rows, write_rows},
     import::compact_revision,
-    inspect::{records, revision_of, revision_of_file, rows_of},
+    inspect::{records, revision_of, rows_of},
+    saved_tree::SavedTree,
 };
-use crate::tree::records::{DIRECTORY, EXPIRY, Record};
 use quorate_storage::{
     bbolt::{Buckets, Database, ReadAt},
     revision::Revision,
@@ -55,7 +55,7 @@ impl Users {
     }
 }
 
-/// The part of the state that changes without a revision.
+/// The part of the state that a watch does not show.
 #[derive(Clone, Debug, Default)]
 pub struct Unversioned {
     /// -1 if nothing was ever compacted.
@@ -67,8 +67,7 @@ pub struct Unversioned {
     pub quotas: Option<Vec<Quota>>,
     /// The highest revision that clients are known to have seen. [`seen_revision`] reads it from the result.
     pub seen_revision: i64,
-    /// Whether the HTTP keys API was used. [`advance`] cannot update its directories and TTLs.
-    pub has_tree: bool,
+    pub tree: SavedTree,
 }
 
 impl Unversioned {
@@ -84,7 +83,7 @@ impl Unversioned {
             users: Users::read(file)?,
             quotas: None,
             seen_revision: 0,
-            has_tree: file.bucket(TREE)?.is_some(),
+            tree: SavedTree::read(file)?,
         })
     }
 }
@@ -120,6 +119,7 @@ pub fn advance(
     if state.quotas.as_ref().is_some_and(|quotas| !quotas.is_empty()) {
         names.insert(PREFIX_QUOTAS.into());
     }
+    names.extend(state.tree.has_table().then(|| TREE.to_vec()));
     for name in &names {
         let rows: Rows = match &name[..] {
             KEY => {
@@ -150,22 +150,12 @@ pub fn advance(
             PREFIX_QUOTAS if let Some(quotas) = &state.quotas => {
                 quotas.iter().map(|quota| (quota.prefix.to_vec(), quota.encode_to_vec())).collect()
             }
-            TREE if revision > revision_of_file(from)? => without_directories(rows_of(from, TREE)?),
+            TREE => state.tree.rows(),
             _ => rows_of(from, name)?.into_iter().collect(),
         };
         write_rows(file, name, &rows)?;
     }
     Ok(())
-}
-
-/// Removes the directories of the tree, with their TTLs. Later changes of them are unknown. An old TTL
-/// would delete newer keys, and an old directory may have the path of a newer file.
-fn without_directories(rows: Vec<(Vec<u8>, Vec<u8>)>) -> Rows {
-    let name = |row: &[u8]| Record::decode(row).unwrap_or_default().name;
-    let of_directories: BTreeSet<_> =
-        rows.iter().filter_map(|(_, row)| Some([EXPIRY, name(row).strip_prefix(DIRECTORY)?].concat())).collect();
-    let is_kept = |name: &[u8]| !name.starts_with(DIRECTORY) && !of_directories.contains(name);
-    rows.into_iter().filter(|(_, row)| is_kept(&name(row))).collect()
 }
 
 /// Writes the bucket `key`. `from` has at least the revision `last`, and the result has `revision`.

@@ -11,18 +11,19 @@ use quorate_proto::storage::Quota;
 use super::{
     buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
     error::{Result, damaged},
-    inspect::{revision_of_file, rows_of},
+    inspect::rows_of,
+    saved_tree::SavedTree,
 };
 use crate::{
     mvcc::{MvccStore, View},
     prefix_quota::PrefixQuotaChange,
     tree::{
-        Records, Tree, old_format,
+        Tree, old_format,
         records::{EXPIRY, Record},
     },
 };
 use quorate_storage::{
-    backend::{self, Backend, BackendError, Durable, Table, table::TREE_OLDEST_ROW},
+    backend::{self, Backend, Durable, Table, table::TREE_OLDEST_ROW},
     bbolt::{Database, ReadAt},
 };
 
@@ -44,13 +45,7 @@ impl Extensions {
             quota.ok_or_else(|| damaged(PREFIX_QUOTAS, &key, "its value is not the quota of this prefix"))
         };
         let (quotas, tree) = (rows(PREFIX_QUOTAS)?.into_iter().map(quota).collect::<Result<_>>()?, rows(TREE)?);
-        if !tree.is_empty() {
-            let revision = revision_of_file(file)?;
-            match Records::from_rows(tree.iter().map(|(key, value)| Ok((&key[..], &value[..]))), revision) {
-                Err(BackendError::Damaged { key, .. }) => return Err(damaged(TREE, &key, "it is not a record of this backup")),
-                checked => drop(checked?),
-            }
-        }
+        SavedTree::read(file)?;
         Ok(Self { quotas, tree, is_from_etcd: !rows(CLUSTER)?.is_empty() })
     }
 

@@ -21,7 +21,8 @@
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
 //! - [`cluster`] reads the members, which etcd 3.4 and 3.5 keep outside the database
-//! - [`advance()`] adds later changes to a file, and [`Survivors`] leaves out its compacted records
+//! - [`advance()`] adds later changes to a file, and [`SavedTree`] those of directories and TTLs
+//! - [`Survivors`] leaves the compacted records out of a file
 //! - [`inspect`] summarizes and hashes a file
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
@@ -36,6 +37,7 @@ mod extensions;
 mod import;
 mod inspect;
 mod member;
+mod saved_tree;
 mod swept;
 
 #[cfg(test)]
@@ -53,4 +55,5 @@ pub use inspect::{
     revision_of_file, status_of_file,
 };
 pub use member::{begin_etcd_mode, import_member};
+pub use saved_tree::{SavedTree, tree_of_file};
 pub use swept::Survivors;

@@ -136,30 +136,6 @@ impl Reader<'_> {
         Ok(self.first_record(&start, &end).map(|(_, created)| created))
     }
 
-    /// Returns whether a file in `range` has a TTL, and whether a directory with a TTL may contain keys
-    /// of `range`.
-    pub fn expiring(self, range: &KeyRange) -> Result<(bool, bool)> {
-        let start = range.start();
-        let in_directory = |path: &Bytes| {
-            let (first, end) = path::range_below(path);
-            let overlaps = *start < end && range.ends_after(&first);
-            overlaps && self.directory_created(path).is_some_and(|created| self.expires(path, created).is_some())
-        };
-        let mut is_in_directory = (1..start.len().min(path::BYTES_MAX + 1)).any(|length| in_directory(&start.slice(..length)));
-        let (mut next, (_, end)) = (path::concat(EXPIRY, start), path::range_below(EXPIRY));
-        while let Some((name, _)) = self.first_record(&next, &end)
-            && range.ends_after(&name[EXPIRY.len()..])
-        {
-            let path = name.slice(EXPIRY.len()..);
-            if self.key(&path)?.is_some_and(|file| self.expires(&path, file.revision.main).is_some()) {
-                return Ok((true, is_in_directory));
-            }
-            is_in_directory |= in_directory(&path);
-            next = path::concat(&name, &[0]);
-        }
-        Ok((false, is_in_directory))
-    }
-
     /// Returns the write of the tree that created this revision, if there is one.
     pub fn write_at(self, main: i64) -> Option<LastWrite> {
         let records = self.tree.records.read();

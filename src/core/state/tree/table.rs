@@ -31,7 +31,7 @@ pub const HISTORY_REVISIONS: i64 = 1000;
 pub(super) const CHANGES_MAX: usize = 50_000;
 
 /// All records. Only apply changes them.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Records {
     /// The versions of each name, oldest first.
     versions: BTreeMap<Bytes, VecDeque<(Revision, Record)>>,
@@ -76,11 +76,6 @@ impl Records {
     /// Whether the records have their own table. Otherwise they are keys.
     pub fn has_table(&self) -> bool {
         self.has_table
-    }
-
-    /// Whether there is any version of a record.
-    pub fn is_used(&self) -> bool {
-        !self.versions.is_empty()
     }
 
     /// The oldest main revision that can be read.
@@ -130,21 +125,53 @@ impl Records {
         }
     }
 
+    /// Returns the versions that were added after main revision `after`, in order. `after + 1` must be readable.
+    pub(super) fn changes_after(&self, after: i64) -> impl Iterator<Item = (i64, &Record)> {
+        let first = self.changes.partition_point(|(revision, _)| revision.main <= after);
+        self.changes.range(first..).map(|(changed, name)| {
+            let versions = &self.versions[name];
+            (changed.main, &versions[versions.partition_point(|(revision, _)| revision < changed)].1)
+        })
+    }
+
+    /// Returns the rows of the table, in no order.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+        let versions = self.versions.values().flatten();
+        let rows = versions.map(|(revision, record)| (revision_key(*revision).to_vec(), record.encode_to_vec()));
+        rows.chain([(TREE_OLDEST_ROW.to_vec(), self.oldest.to_le_bytes().to_vec())])
+    }
+
     /// Adds a version at main revision `main`, which no reader may see yet.
     pub(crate) fn add(&mut self, main: i64, record: &Record, out: &Generation) {
-        let last = self.changes.back().map(|(last, _)| *last).filter(|last| last.main == main);
-        let (revision, row) = (Revision::new(main, last.map_or(0, |last| last.sub + 1)), record.encode_to_vec());
+        let revision = self.next_revision(main);
+        let row = record.encode_to_vec();
         if self.has_table {
             out.put_small(Table::Tree, &revision_key(revision), &row);
         }
         // It is copied, so that it does not keep a whole log entry in memory.
         self.remember(revision, Record::decode(&row[..]).expect("it was encoded just above"));
-        while self.changes.len() > CHANGES_MAX
-            && let Some(first) = self.changes.front().map(|(first, _)| first.main)
-            && first < main - HISTORY_REVISIONS
-        {
-            self.forget_before(first + 1, out);
+        while let Some(excess) = self.excess(main) {
+            self.forget_before(excess + 1, out);
         }
+    }
+
+    /// Like [`Self::add`], only in memory.
+    pub(crate) fn add_in_memory(&mut self, main: i64, record: Record) {
+        self.remember(self.next_revision(main), record);
+        while let Some(excess) = self.excess(main) {
+            self.forget_in_memory(excess + 1);
+        }
+    }
+
+    fn next_revision(&self, main: i64) -> Revision {
+        let last = self.changes.back().map(|(last, _)| *last).filter(|last| last.main == main);
+        Revision::new(main, last.map_or(0, |last| last.sub + 1))
+    }
+
+    /// Returns the oldest main revision with changes, if too many are kept at revision `main`.
+    fn excess(&self, main: i64) -> Option<i64> {
+        let first = self.changes.front()?.0.main;
+        (self.changes.len() > CHANGES_MAX && first < main - HISTORY_REVISIONS).then_some(first)
     }
 
     pub(super) fn remember(&mut self, revision: Revision, record: Record) {
@@ -161,7 +188,17 @@ impl Records {
 
     /// Removes the versions that no read at `main` or later needs.
     pub(crate) fn forget_before(&mut self, main: i64, out: &Generation) {
-        let (before, mut forgotten) = (self.oldest, Vec::new());
+        let before = self.oldest;
+        let forgotten = self.forget_in_memory(main);
+        if self.has_table && self.oldest != before {
+            out.delete_small_rows(Table::Tree, forgotten.iter());
+            out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
+        }
+    }
+
+    /// Returns the keys of the rows that are no longer needed.
+    fn forget_in_memory(&mut self, main: i64) -> Vec<[u8; 12]> {
+        let mut forgotten = Vec::new();
         while let Some((changed, name)) = self.changes.pop_front_if(|(changed, _)| changed.main < main) {
             let versions = self.versions.get_mut(&name).expect("a change that is not forgotten has its version");
             let is_needless = |(revision, record): &mut (Revision, Record)| {
@@ -175,10 +212,7 @@ impl Records {
             }
             self.oldest = changed.main + 1;
         }
-        if self.has_table && self.oldest != before {
-            out.delete_small_rows(Table::Tree, forgotten.iter());
-            out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
-        }
+        forgotten
     }
 }
 

@@ -1,0 +1,152 @@
+//! The directories and TTLs of the HTTP keys API, for `backup restore --into-cluster`.
+//!
+//! - As for leases, only whether a node has a TTL is compared. So a refresh since the moment stays.
+//! - A TTL that is written back ends at its original time. A node whose TTL has ended is left as it is now.
+//! - A directory above the prefix is created if it is missing. Otherwise the restored nodes inherit its TTL.
+
+use bytes::Bytes;
+use quorate_backup::Rebuilt;
+use quorate_proto::{
+    mvccpb::KeyValue,
+    storage::{TreeEntry, tree_entry::Action},
+};
+
+use crate::cmd::support::{
+    client::Client,
+    error::{CliError, note},
+    gotext::quote,
+    keys::{
+        requests::BATCH_KEYS_MAX,
+        tree::{self, ExpiringDirectories, Tree},
+    },
+};
+
+/// The default changes nothing.
+#[derive(Default)]
+pub(super) struct TreeUndo {
+    saved: Tree,
+    present: Tree,
+    expiring: ExpiringDirectories,
+    /// The directories to write before the keys.
+    changes: Vec<TreeEntry>,
+    /// The directories to remove after the keys, the inner ones first.
+    removals: Vec<TreeEntry>,
+}
+
+impl TreeUndo {
+    /// Compares the directories of the moment with the cluster's, and reports the differences.
+    ///
+    /// # Errors
+    /// If the cluster cannot keep a TTL of the moment.
+    pub(super) async fn compare(
+        client: &Client,
+        rebuilt: &Rebuilt,
+        prefix: &Bytes,
+        deletes_added: bool,
+    ) -> Result<Self, CliError> {
+        let mut saved = Tree::default();
+        saved.add(rebuilt.tree(prefix)?);
+        let present = Tree::of_prefix(client, prefix, 0).await?;
+        let mut plan = Self { saved, present, ..Self::default() };
+        for (key, ttl) in plan.saved.directories.clone() {
+            plan.compare_directory(client, key, ttl, prefix).await?;
+        }
+        if plan.present.is_unsupported {
+            plan.leave_out_directories()?;
+        }
+        let added = plan.present.directories.keys().rev().filter(|key| !plan.saved.directories.contains_key(*key));
+        let removed = added.filter(|key| deletes_added && key.starts_with(prefix));
+        plan.removals = removed.map(|key| tree::entry(Action::Remove, key.clone(), None)).collect();
+        for change in plan.changes.iter().chain(&plan.removals) {
+            let what = match (change.action(), change.expires_millis) {
+                (Action::Remove, _) => "is removed",
+                (_, Some(_)) => "is restored with its TTL",
+                (_, None) => "is restored without a TTL",
+            };
+            note(format_args!("the directory {} {what}", quote(&change.key)));
+        }
+        Ok(plan)
+    }
+
+    /// The number of directories to write or remove.
+    pub(super) fn directories(&self) -> u64 {
+        (self.changes.len() + self.removals.len()) as u64
+    }
+
+    /// Whether the moment has neither a directory nor a TTL.
+    pub(super) fn is_empty(&self) -> bool {
+        self.saved.directories.is_empty() && self.saved.files.is_empty()
+    }
+
+    /// Whether a key of the moment has expired since.
+    pub(super) fn has_expired(&self, key: &Bytes) -> bool {
+        self.expiring.has_expired(key, self.own_ttl(key))
+    }
+
+    /// Whether a present key has a TTL and had none at the moment, or the reverse.
+    pub(super) fn differs(&self, now: &KeyValue) -> bool {
+        let has_ttl = self.present.ttl(now).is_some();
+        has_ttl != self.own_ttl(&now.key).is_some() && has_ttl != self.ttl(&now.key).is_some()
+    }
+
+    /// Returns the entries to write together with keys of the moment.
+    pub(super) fn entries_for(&self, keys: &[Bytes]) -> Vec<TreeEntry> {
+        let files = keys.iter().filter(|key| tree::is_path(key)).filter_map(|key| tree::file_entry(key, self.ttl(key)));
+        files.chain(self.expiring.guards(keys.iter())).collect()
+    }
+
+    pub(super) async fn write_directories(&self, client: &Client) -> Result<(), CliError> {
+        write(client, &self.changes).await
+    }
+
+    pub(super) async fn remove_directories(&self, client: &Client) -> Result<(), CliError> {
+        write(client, &self.removals).await
+    }
+
+    async fn compare_directory(&mut self, client: &Client, key: Bytes, own: Option<u64>, prefix: &[u8]) -> Result<(), CliError> {
+        let now = self.present.directories.get(&key).copied();
+        if now.is_some_and(|now| now.is_some() == own.is_some()) {
+            return Ok(());
+        }
+        let ttl = self.expiring.ttl(&key, own);
+        // A new TTL of a directory above the prefix would delete keys that are not restored.
+        let holds_other_keys = !key.starts_with(prefix) && tree::has_keys(client, &key).await?;
+        if holds_other_keys || self.expiring.has_expired(&key, own) {
+            self.expiring.add_inherited(&key, ttl);
+        } else if now != Some(ttl) {
+            self.expiring.add_copied(&key, ttl);
+            self.changes.push(tree::entry(Action::Set, key, ttl));
+        }
+        Ok(())
+    }
+
+    /// Prepares for a cluster that has no directories and TTLs.
+    fn leave_out_directories(&mut self) -> Result<(), CliError> {
+        let files = self.saved.files.iter().map(|(key, file)| (key, &file.expires_millis));
+        let mut nodes = self.saved.directories.iter().chain(files);
+        if let Some((key, _)) = nodes.find(|(key, ttl)| ttl.is_some() && !self.expiring.has_expired(key, **ttl)) {
+            let hint =
+                "Restore the moment with --data-dir and serve it. Then use `quorate export`, and `quorate import --expiring`.";
+            return Err(tree::unsupported(key).hint(hint));
+        }
+        if !std::mem::take(&mut self.changes).is_empty() {
+            note("Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out");
+        }
+        Ok(())
+    }
+
+    fn own_ttl(&self, key: &Bytes) -> Option<u64> {
+        self.saved.files.get(key)?.expires_millis
+    }
+
+    fn ttl(&self, key: &Bytes) -> Option<u64> {
+        self.expiring.ttl(key, self.own_ttl(key))
+    }
+}
+
+async fn write(client: &Client, entries: &[TreeEntry]) -> Result<(), CliError> {
+    for batch in entries.chunks(BATCH_KEYS_MAX) {
+        tree::run_if(client, Vec::new(), Vec::new(), batch.to_vec()).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,118 @@
+//! `make-mirror`: copies keys to another cluster, and then every change of them.
+
+mod mirror;
+
+use std::{cell::Cell, ffi::OsString};
+
+use clap::ArgAction;
+
+use super::support::{
+    args::global::Global,
+    client::Client,
+    context::Context,
+    error::CliError,
+    gotext::{flag_int, parse_bool},
+    key,
+};
+use mirror::Mirror;
+
+/// Copy keys to another cluster, and keep copying their changes
+///
+/// Directories and TTLs of the HTTP keys API are copied too. Leases and revisions are not. The number of copied changes is
+/// printed every 30 seconds.
+#[derive(Clone, Debug, clap::Args)]
+#[command(override_usage = "quorate make-mirror [options] <destination>")]
+pub(crate) struct Args {
+    /// Endpoint of the other cluster
+    #[arg(value_name = "DESTINATION", num_args = 0..)]
+    args: Vec<OsString>,
+
+    /// Copy only keys with this prefix
+    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    prefix: OsString,
+
+    /// Skip the first copy, and begin with the changes of this revision
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
+    rev: i64,
+
+    /// Most operations in a transaction at the destination; 0 for no limit
+    #[arg(long, value_name = "COUNT", default_value = "128")]
+    max_txn_ops: usize,
+
+    /// Replace the prefix by this one
+    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    dest_prefix: OsString,
+
+    /// Remove the prefix
+    #[arg(long)]
+    no_dest_prefix: bool,
+
+    /// Certificate file that identifies this client to the destination
+    #[arg(long, value_name = "FILE")]
+    dest_cert: Option<String>,
+
+    /// Key file of that certificate
+    #[arg(long, value_name = "FILE")]
+    dest_key: Option<String>,
+
+    /// CA bundle that verifies the destination's certificate
+    #[arg(long, value_name = "FILE")]
+    dest_cacert: Option<String>,
+
+    /// Connect to the destination without TLS
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true",
+          default_missing_value = "true", value_parser = parse_bool)]
+    dest_insecure_transport: bool,
+
+    /// User at the destination, with or without the password: name[:password]
+    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
+    #[arg(long, value_name = "NAME")]
+    dest_user: Option<String>,
+
+    /// Password of that user
+    #[arg(long, value_name = "TEXT")]
+    dest_password: Option<String>,
+}
+
+impl Args {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        let [endpoint] = &self.args[..] else { return Err(CliError::bad_args("make-mirror takes one destination argument")) };
+        if self.no_dest_prefix && !self.dest_prefix.is_empty() {
+            return Err(CliError::bad_args("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"));
+        }
+        // The credentials for the source must not reach the destination.
+        let destination = Global {
+            endpoints: vec![key::text(endpoint)],
+            cert: self.dest_cert.unwrap_or_default(),
+            key: self.dest_key.unwrap_or_default(),
+            cacert: self.dest_cacert.unwrap_or_default(),
+            insecure_transport: self.dest_insecure_transport,
+            insecure_skip_tls_verify: false,
+            user: self.dest_user.unwrap_or_default(),
+            password: self.dest_password.unwrap_or_default(),
+            auth_jwt_token: String::new(),
+            discovery_srv: String::new(),
+            // A short restart of the destination must not end the mirror.
+            fails_fast: false,
+            ..context.global.clone()
+        };
+        let keeps_prefix = !self.no_dest_prefix && self.dest_prefix.is_empty();
+        let mirror = Mirror {
+            destination: Client::new(&destination.with_password("Destination Password: ")?)?,
+            source: context.session()?.client,
+            new_prefix: key::bytes(if keeps_prefix { self.prefix.clone() } else { self.dest_prefix }),
+            prefix: key::bytes(self.prefix),
+            operations_max: if self.max_txn_ops == 0 { usize::MAX } else { self.max_txn_ops },
+            copied: Cell::new(0),
+            has_warned: Cell::new(false),
+        };
+        let copying = async {
+            mirror.destination.connection(mirror.destination.deadline()).await?;
+            mirror.follow(if self.rev > 1 { self.rev } else { mirror.copy_keys(&mirror.prefix, 0).await? + 1 }).await
+        };
+        tokio::select! {
+            failure = Box::pin(copying) => failure,
+            failure = mirror.report() => failure,
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The directories and TTLs of the tree in a database file, and their later changes.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use prost::{DecodeError, Message};
+use quorate_proto::{
+    mvccpb::KeyValue,
+    storage::{ReadTreeRequest, TreeEntry, TreeRevision},
+};
+
+use super::{
+    buckets::{CLUSTER, TREE},
+    error::{Result, damaged},
+    export::Rows,
+    inspect::{for_each_record, revision_of_file, rows_of},
+};
+use crate::{
+    mvcc::key_in,
+    tree::{
+        Records,
+        entries::directory_path,
+        records::{Record, is_record},
+    },
+};
+use quorate_storage::{
+    backend::BackendError,
+    bbolt::{Database, ReadAt},
+};
+
+/// The bucket with the records of the tree, if there is one. It keeps as much history as a server.
+#[derive(Clone, Debug, Default)]
+pub struct SavedTree(Option<Records>);
+
+impl SavedTree {
+    /// Reads and checks the bucket.
+    pub(super) fn read(file: &Database<impl ReadAt>) -> Result<Self> {
+        let rows = rows_of(file, TREE)?;
+        if rows.is_empty() {
+            return Ok(Self(None));
+        }
+        match Records::from_rows(rows.iter().map(|(key, value)| Ok((&key[..], &value[..]))), revision_of_file(file)?) {
+            Err(BackendError::Damaged { key, .. }) => Err(damaged(TREE, &key, "it is not a record of this backup")),
+            records => Ok(Self(records?)),
+        }
+    }
+
+    /// Adds the records of a later revision. Even without any, the result has the bucket.
+    pub fn add(&mut self, changed: &TreeRevision) -> std::result::Result<(), DecodeError> {
+        let records = self.0.get_or_insert_default();
+        for row in &changed.records {
+            records.add_in_memory(changed.revision, Record::decode(&row[..])?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_table(&self) -> bool {
+        self.0.is_some()
+    }
+
+    pub(super) fn rows(&self) -> Rows {
+        self.0.iter().flat_map(Records::rows).collect()
+    }
+}
+
+/// Returns the entries that a server would return for a prefix, after a restore of the file.
+pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<TreeEntry>> {
+    let is_from_etcd = !rows_of(file, CLUSTER)?.is_empty();
+    let records = match SavedTree::read(file)?.0 {
+        Some(records) => records,
+        None if is_from_etcd => return Ok(Vec::new()),
+        None => records_among_keys(file)?,
+    };
+    let mut request = ReadTreeRequest { prefix: prefix.clone(), revision: i64::MAX, ..ReadTreeRequest::default() };
+    let mut entries = Vec::new();
+    loop {
+        let page = records.read(&request).expect("the newest revision is never forgotten");
+        entries.extend(page.entries);
+        if page.next_page.is_empty() {
+            break;
+        }
+        request.page = page.next_page;
+    }
+    // The TTL of a file counts only while the key has its revision.
+    let mut modified: HashMap<_, _> = entries.iter().map(|entry| (entry.key.clone(), 0)).collect();
+    if !modified.is_empty() {
+        for_each_record(file, |record| {
+            if let Some(revision) = key_in(record).and_then(|key| modified.get_mut(key)) {
+                *revision = KeyValue::decode(record).map_or(0, |kv| kv.mod_revision);
+            }
+            true
+        })?;
+    }
+    entries.retain(|entry| directory_path(&entry.key).is_some() || !is_from_etcd && modified[&entry.key] == entry.revision);
+    // etcd has ignored the TTLs.
+    for directory in entries.iter_mut().filter(|_| is_from_etcd) {
+        directory.expires_millis = None;
+    }
+    Ok(entries)
+}
+
+/// Reads the records of a cluster that has stored them as keys.
+fn records_among_keys(file: &Database<impl ReadAt>) -> Result<Records> {
+    let mut records = Records::default();
+    let mut main = 0;
+    for_each_record(file, |record| {
+        if key_in(record).is_some_and(is_record)
+            && let Ok(kv) = KeyValue::decode(record)
+        {
+            // The record of a deletion has only the key.
+            main = main.max(kv.mod_revision);
+            records.add_in_memory(main, Record { name: kv.key, value: kv.value, created: kv.create_revision });
+        }
+        true
+    })?;
+    Ok(records)
+}
