@@ -298,7 +298,9 @@ async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
     // A new process can continue a history only if that has an event.
     put(&mut clients, "k", "first").await;
     let mut processes = [(); 2].map(|()| backup.start(&cluster.endpoints(), &flags));
-    processes[0].logs("saved a snapshot").await;
+    for process in &mut processes {
+        process.logs("saved a snapshot").await;
+    }
     fs::write(Path::new(&backup.url).join("notes.txt"), "not ours").unwrap();
     let oldest = objects(&backup.url, "_snapshot_").remove(0);
     for round in 0..4 {

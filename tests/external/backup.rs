@@ -240,7 +240,8 @@ async fn half_written_objects_are_not_used_and_age_opens_the_others() {
     // One is a failed attempt beside its repetition. The other is the last upload of a killed process.
     let segments = objects(store.folder(&backup), "_segment_");
     let (stem, _) = text(&segments[0]).rsplit_once('_').unwrap();
-    fs::write(format!("{stem}_0.zst.age"), "age").unwrap();
+    let (_, keys_and_extension) = text(&segments[0]).rsplit_once('-').unwrap();
+    fs::write(format!("{stem}_0-{keys_and_extension}"), "age").unwrap();
     fs::write(segments.last().unwrap(), "age").unwrap();
     // rclone remembers what it has listed.
     store.kill().await;

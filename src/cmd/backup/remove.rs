@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use quorate_backup::{Catalog, Error, StretchKind};
+use quorate_backup::{Catalog, Error, History, StretchKind, now};
 
 use super::source::parse_history_id;
 use crate::cmd::support::{
@@ -11,6 +11,9 @@ use crate::cmd::support::{
     output::{Output, row},
     terminal::confirm,
 };
+
+/// A history may still be written if its last moment is younger. `backup run` saves one at least every 30 s.
+const RUNNING_MILLIS: i64 = 60_000;
 
 /// Delete all objects of one history
 ///
@@ -42,6 +45,11 @@ impl Args {
         if !stretches.iter().any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id) {
             let error = CliError::new(Kind::Unmet, "no other history can be restored, so nothing was deleted");
             return Err(error.hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
+        }
+        let is_recent = |other: &&History| (now() - other.times[1]).abs() < RUNNING_MILLIS;
+        if histories.iter().rfind(is_recent) == Some(history) {
+            let error = CliError::new(Kind::Unmet, "`quorate backup run` may still write this history, so nothing was deleted");
+            return Err(error.hint("Stop that process, and run this command again after a minute."));
         }
         note(format_args!("history {history}"));
         let is_confirmed = self.yes || (io::stdin().is_terminal() && confirm("Delete it permanently?")?);

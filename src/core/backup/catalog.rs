@@ -77,7 +77,7 @@ type Successors<'a> = HashMap<(u64, u64), Vec<&'a Object>>;
 pub(crate) struct Goal {
     pub moment: Moment,
     pub revision: i64,
-    time: Millis,
+    pub time: Millis,
 }
 
 /// The objects for a goal: a snapshot, and the first `count` segments of its chain.
@@ -161,9 +161,13 @@ impl Catalog {
         })
     }
 
-    /// The newest segment that is not from the future, and those before it, backwards.
+    /// The newest segment and those before it, backwards.
+    ///
+    /// Histories with times in the future are left out. Their later changes would seem to be the older ones.
     pub fn newest_segments(&self, now: Millis) -> impl Iterator<Item = &Object> {
-        let past = self.segments.iter().filter(|segment| segment.ended <= now + CLOCK_SKEW_MILLIS_MAX);
+        let future = self.objects().filter(|object| object.ended > now + CLOCK_SKEW_MILLIS_MAX);
+        let future: BTreeSet<_> = future.map(|object| object.run.history).collect();
+        let past = self.segments.iter().filter(|segment| !future.contains(&segment.run.history));
         self.backwards(past.max_by_key(|segment| segment.ended))
     }
 

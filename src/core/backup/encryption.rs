@@ -42,6 +42,11 @@ impl PublicKeys {
         self.0.keys().cloned().collect()
     }
 
+    /// A number that differs for other keys, and does not reveal them. It is 0 if there are none.
+    pub(crate) fn fingerprint(&self) -> u32 {
+        crc32c::crc32c(self.text().as_bytes())
+    }
+
     pub(crate) fn encrypt<W: Write>(&self, to: W) -> io::Result<Encrypting<W>> {
         if self.is_empty() {
             return Ok(Encrypting::Off(to));

@@ -5,9 +5,12 @@
 //!
 //! A process that finds the last events of a history in the cluster stays in that history. So one
 //! history continues another only if two processes began at once, and followed the same cluster.
+//!
+//! A history can also have a *dead end*. One process is paused, a second one records more and ends, the cluster is
+//! restored to an earlier moment, and the first one continues. The second one's last moment is kept too.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     fmt,
 };
 
@@ -22,6 +25,8 @@ pub struct History {
     pub id: u64,
     pub cluster: u64,
     pub is_encrypted: bool,
+    /// The fingerprint of its keys of encryption.
+    keys: u32,
     /// The lowest and the highest revision at which an object ends.
     pub revisions: [i64; 2],
     /// The earliest and the latest time at which an object ends.
@@ -52,26 +57,36 @@ impl Catalog {
         self.histories().into_iter().filter(|history| history.continued_by.is_none()).collect()
     }
 
+    /// Returns the last segment of each run that no other run has continued, in the histories that no other one continues.
+    pub(crate) fn run_ends(&self) -> Vec<&Object> {
+        let distinct: HashSet<_> = self.distinct_histories().iter().map(|history| history.id).collect();
+        let forks: HashSet<_> = self.objects().map(|object| (object.run.parent, object.run.fork)).collect();
+        let ends: Vec<_> = self.segments.chunk_by(|one, other| one.run.id == other.run.id).filter_map(<[_]>::last).collect();
+        let order = |end: &Object| (end.last, end.ended, end.run.id);
+        let is_overtaken = |end: &Object| {
+            let ahead = ends.iter().filter(|other| other.run.history == end.run.history && order(other) > order(end));
+            let ahead: HashSet<_> = ahead.map(|other| other.run.id).collect();
+            self.segments.iter().any(|segment| ahead.contains(&segment.run.id) && segment.has_seen(end.last, end.ended))
+        };
+        let unforked =
+            ends.iter().filter(|end| distinct.contains(&end.run.history) && !forks.contains(&(end.run.id, end.number + 1)));
+        unforked.copied().filter(|end| !is_overtaken(end)).collect()
+    }
+
     /// Whether `later` followed the same cluster when `earlier` ended, and went further.
     ///
-    /// The id of the cluster is no proof, because it depends only on the flags of its members.
+    /// The id of the cluster is no proof, because it depends only on the flags of its members. Other keys of
+    /// encryption count as another cluster, because their secret may be lost.
     fn continues(&self, later: &History, earlier: &History) -> bool {
-        let is_comparable = later.cluster == earlier.cluster && later.is_encrypted == earlier.is_encrypted;
+        let is_comparable =
+            later.cluster == earlier.cluster && later.is_encrypted == earlier.is_encrypted && later.keys == earlier.keys;
         let was_running = later.times[0] <= earlier.times[1];
         let is_ahead = later.end() > earlier.end() && later.snapshot_time.is_some();
-        is_comparable && was_running && is_ahead && self.has_end_of(later, earlier) && !self.have_other_events(later, earlier)
+        let has_its_end = || self.segments_of(later).any(|segment| segment.has_seen(earlier.revisions[1], earlier.times[1]));
+        is_comparable && was_running && is_ahead && has_its_end() && !self.have_other_events(later, earlier)
     }
 
-    /// Whether `later` saw the last revision of `earlier` at the time at which that ended.
-    fn has_end_of(&self, later: &History, earlier: &History) -> bool {
-        self.segments_of(later).any(|segment| {
-            let revisions = segment.first - 1..=segment.last;
-            let times = segment.began - UNRECORDED_MILLIS_MAX..=segment.ended + UNRECORDED_MILLIS_MAX;
-            revisions.contains(&earlier.revisions[1]) && times.contains(&earlier.times[1])
-        })
-    }
-
-    /// Whether two segments with the same revisions differ in their events or their keys of encryption.
+    /// Whether two segments with the same revisions differ in their events.
     fn have_other_events(&self, one: &History, other: &History) -> bool {
         let digests: HashMap<_, _> = self.segments_of(one).map(|it| ((it.first, it.last), it.digest)).collect();
         self.segments_of(other).any(|it| digests.get(&(it.first, it.last)).is_some_and(|digest| *digest != it.digest))
@@ -82,12 +97,21 @@ impl Catalog {
     }
 }
 
+impl Object {
+    /// Whether this segment shows that its cluster had a revision at about that time.
+    fn has_seen(&self, revision: i64, time: Millis) -> bool {
+        let times = self.began - UNRECORDED_MILLIS_MAX..=self.ended + UNRECORDED_MILLIS_MAX;
+        (self.first - 1..=self.last).contains(&revision) && times.contains(&time)
+    }
+}
+
 impl History {
     fn of(object: &Object) -> Self {
         Self {
             id: object.run.history,
             cluster: object.run.cluster,
             is_encrypted: object.is_encrypted,
+            keys: object.run.keys,
             revisions: [object.last; 2],
             times: [object.ended; 2],
             snapshot_time: None,

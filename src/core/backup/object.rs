@@ -28,6 +28,8 @@ pub(crate) struct Run {
     pub parent: u64,
     /// The number of the first segment. It follows segment `fork - 1` of the parent.
     pub fork: u64,
+    /// The [fingerprint](crate::PublicKeys::fingerprint) of the keys to which its objects are encrypted, or 0.
+    pub keys: u32,
 }
 
 /// A snapshot or a segment. It is displayed as its name.
@@ -57,6 +59,7 @@ impl Object {
     /// Parses a name. Returns `None` if it is not exactly the name of an object.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let (stem, extension) = name.split_once('.')?;
+        let (stem, keys) = stem.split_once('-').unwrap_or((stem, "0"));
         let parts: Vec<_> = stem.split('_').collect();
         let [VERSION, id, number, kind, first, last, began, ended, cluster, history, parent, fork, digest, bytes, attempt] =
             parts[..]
@@ -72,6 +75,7 @@ impl Object {
             history: hex(history)?,
             parent: hex(parent)?,
             fork: decimal(fork)? as u64,
+            keys: hex(keys)? as u32,
         };
         let object = Self {
             run,
@@ -112,7 +116,7 @@ impl Run {
 impl fmt::Display for Object {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
-            run: Run { id, cluster, history, parent, fork },
+            run: Run { id, cluster, history, parent, fork, keys },
             number,
             first,
             last,
@@ -125,7 +129,11 @@ impl fmt::Display for Object {
         } = self;
         let (kind, extension) = if self.is_snapshot { ("snapshot", "db") } else { ("segment", "zst") };
         write!(f, "{VERSION}_{id:016x}_{number:010}_{kind}_{first}_{last}_{began}_{ended}_")?;
-        write!(f, "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}_{bytes}_{attempt:x}.{extension}")?;
+        write!(f, "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}_{bytes}_{attempt:x}")?;
+        if *keys != 0 {
+            write!(f, "-{keys:x}")?;
+        }
+        write!(f, ".{extension}")?;
         if self.is_encrypted { f.write_str(".age") } else { Ok(()) }
     }
 }

@@ -80,6 +80,12 @@ impl Catalog {
                 floors.insert(run.id, 0);
             }
         }
+        // A dead end keeps its own snapshot. It does not keep the runs that fork from it, because they may never end.
+        for end in self.run_ends() {
+            if let Some(snapshot) = self.snapshots.iter().rfind(|snapshot| snapshot.run.id == end.run.id) {
+                floors.entry(end.run.id).or_insert(snapshot.number);
+            }
+        }
         let needed = move |object: &Object| floors.get(&object.run.id).is_some_and(|floor| object.number >= *floor);
         self.objects().chain(&self.incomplete).filter(move |object| object.ended < cutoff(object) && !needed(object))
     }

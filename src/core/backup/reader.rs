@@ -12,7 +12,7 @@ use futures_util::{Stream, StreamExt, stream};
 use quorate_proto::mvccpb::Event;
 
 use crate::{
-    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan},
+    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan, UNRECORDED_MILLIS_MAX},
     encryption::SecretKeys,
     error::{Error, Result},
     history::History,
@@ -144,6 +144,7 @@ impl<'a> Backup<'a> {
         }
         let goal = self.goal(moment)?;
         self.check_unique(&goal).await?;
+        self.warn_of_dead_ends(&goal);
         let purpose = Purpose::Restore { seen_revision: self.seen_revision };
         let mut failure: Option<Error> = None;
         loop {
@@ -189,6 +190,18 @@ impl<'a> Backup<'a> {
             return Err(Error::Ambiguous(format!("it was recorded shortly before {}; use --at", times.join(" and "))));
         }
         Ok(())
+    }
+
+    /// Warns if the newest moment may lack what another process has recorded in its history.
+    fn warn_of_dead_ends(&self, goal: &Goal) {
+        let is_older = |end: &&Object| goal.moment == Moment::Newest && end.ended + UNRECORDED_MILLIS_MAX < goal.time;
+        for end in self.catalog.run_ends().into_iter().filter(is_older).filter(|end| self.catalog.can_restore(end)) {
+            (self.warn)(format!(
+                "another process has recorded up to revision {}; if the cluster was restored since, only --at {} has that data",
+                end.last,
+                format_time(end.ended)
+            ));
+        }
     }
 
     /// Warns that the backup has further histories, unless one was chosen. They may have had the moment before a prune.

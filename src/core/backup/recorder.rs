@@ -56,7 +56,7 @@ impl Recorder {
     /// Begins a history, whose first event will follow `revision`.
     pub fn begin(keys: PublicKeys, cluster: u64, revision: i64, now: Millis) -> Self {
         let id = run_id(now);
-        let run = Run { id, cluster, history: id, parent: 0, fork: 0 };
+        let run = Run { id, cluster, history: id, parent: 0, fork: 0, keys: keys.fingerprint() };
         Self::with(keys, Object { run, last: revision, ended: now, ..Object::default() })
     }
 
@@ -64,7 +64,7 @@ impl Recorder {
     pub fn resume<'a>(keys: PublicKeys, earlier: impl Iterator<Item = &'a Object>, now: Millis) -> Option<Self> {
         let mut earlier = earlier.peekable();
         let tail = **earlier.peek()?;
-        let run = Run { id: run_id(now), parent: tail.run.id, fork: tail.number + 1, ..tail.run };
+        let run = Run { id: run_id(now), parent: tail.run.id, fork: tail.number + 1, keys: keys.fingerprint(), ..tail.run };
         let mut recorder = Self::with(keys, Object { run, number: run.fork, ended: tail.ended + 1, ..tail });
         for segment in earlier.take_while(|segment| segment.last > tail.last - RECENT_REVISIONS) {
             if segment.first <= segment.last {

@@ -108,6 +108,7 @@ fn history_is_continued_only_by_one_that_followed_the_same_cluster_at_the_same_t
         ("without a snapshot", beside[1..].to_vec(), false),
         ("with other events", changed(|object| Object { digest: 1, ..object }), false),
         ("with another cluster id", changed(|object| Object { run: Run { cluster: 1, ..object.run }, ..object }), false),
+        ("with another key", changed(|object| Object { run: Run { keys: 1, ..object.run }, ..object }), false),
         ("encrypted", changed(|object| Object { is_encrypted: true, ..object }), false),
     ] {
         let catalog = catalog([first.clone(), other].concat());
@@ -193,7 +194,27 @@ fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(is_restorable(&catalog, 3000) && !is_restorable(&catalog, 4001) && is_restorable(&catalog, 20_000));
     assert!(catalog.problem(&catalog.goal(Moment::Time(4001)).unwrap()).ends_with("the revisions from 3 to 9"));
-    assert_eq!(catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next().unwrap().last, 3);
+}
+
+#[test]
+fn history_with_times_in_the_future_is_not_continued() {
+    let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
+    assert_eq!(catalog.newest_segments(20_000 - CLOCK_SKEW_MILLIS_MAX).next().unwrap().last, 9);
+    assert_eq!(catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next(), None);
+}
+
+#[test]
+fn prune_keeps_a_run_whose_end_no_other_run_has_seen() {
+    let first = Run { id: 1, history: 1, ..Run::default() };
+    let second = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 20), (4, 30)]);
+    // The first process runs beside the second one, or is paused until the cluster has been restored.
+    for (continues_at, is_kept) in [(21, false), (9000, true)] {
+        let mut objects = run(first, &[(2, 10), (3, continues_at), (4, continues_at + 10), (5, 20_000)]);
+        objects.push(Object { is_snapshot: true, ..objects[4] });
+        let catalog = catalog([objects, second.clone()].concat());
+        let deleted = |id| catalog.unneeded(30_000).filter(|object| object.run.id == id).count();
+        assert_eq!((deleted(1), deleted(2)), (4, if is_kept { 0 } else { second.len() }));
+    }
 }
 
 #[test]
@@ -207,7 +228,7 @@ fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
 
 #[test]
 fn only_exact_names_are_objects() {
-    let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff.zst.age";
+    let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff-c0de.zst.age";
     let object = Object::parse(name).unwrap();
     assert_eq!((object.number, object.first, object.last, object.ended, object.bytes), (12, 7, 9, 2000, 123));
     for other in [format!("{name}#1"), name.replace("_7_", "_07_"), name.replace("_7_", "_-7_"), name.replace("zst", "db")] {

@@ -169,16 +169,18 @@ impl Verifier<'_> {
         }
     }
 
-    /// Checks that the last moment of each history has its objects. A process that was killed before its first snapshot
-    /// leaves a history without one, so that is only a warning for an ended history.
+    /// Checks that the last moment of each history has its objects. Damage that is known already explains the newest one.
     fn check_last_moments(&mut self) {
-        for history in &self.verified.ended {
-            if let Some(problem) = self.last_moment_problem(history) {
-                (self.backup.warn)(format!("in history {:x}, {problem}", history.id));
-            }
-        }
         if self.verified.problems.is_empty() {
             self.verified.problems.extend(self.last_moment_problem(&self.verified.newest));
+        }
+        for history in &self.verified.ended {
+            if let Some(problem) = self.last_moment_problem(history) {
+                let id = history.id;
+                self.verified
+                    .problems
+                    .push(format!("in history {id:x}, {problem}; if it is not needed, `backup remove` deletes it"));
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! A backup outlives its cluster, and says when it does not work.
 
-use std::fs;
+use std::{cell::Cell, fs};
 
 use rustix::process::Signal;
 
@@ -8,7 +8,7 @@ use super::{hash, restore_member, restored};
 use crate::common::{
     Cluster, ServerCommand,
     backup::{Backup, QUICK_PRUNES, objects},
-    command, free_ports, http, put, wait_until,
+    command, free_ports, http, pause_load, put, wait_until,
 };
 
 #[tokio::test]
@@ -46,13 +46,74 @@ async fn empty_cluster_never_costs_the_backup_of_the_lost_one() {
     let printed = backup.run("restore", &["--rev=6", "--snapshot-file=six.db"]).await.unwrap();
     assert!(printed.contains(&format!("another history, which lacks this moment: {lost}")), "{printed}");
 
+    let remove = async |history: &str| backup.run("remove", &["--history", history, "--yes"]).await;
     let count = objects(&backup.url, "").len();
-    assert!(backup.run("remove", &["--history", &empty]).await.unwrap_err().contains("Give --yes"));
-    assert!(backup.run("remove", &["--history=abc", "--yes"]).await.unwrap_err().contains("there is no history abc"));
+    assert!(backup.run("remove", &["--history", &lost]).await.unwrap_err().contains("Give --yes"));
+    assert!(remove("abc").await.unwrap_err().contains("there is no history abc"));
+    assert!(remove(&empty).await.unwrap_err().contains("may still write this history"));
     assert_eq!(objects(&backup.url, "").len(), count);
-    backup.run("remove", &["--history", &empty, "--yes"]).await.unwrap();
-    assert!(backup.run("remove", &["--history", &lost, "--yes"]).await.unwrap_err().contains("no other history"));
-    assert_eq!(restored(&backup, &[]).await, precious);
+
+    // A rule of the bucket may delete old objects.
+    let snapshot = objects(&backup.url, "_snapshot_").remove(0);
+    fs::rename(&snapshot, backup.path("away")).unwrap();
+    assert!(backup.run("verify", &[]).await.unwrap_err().contains(&format!("in history {lost}, ")));
+    assert!(remove(&empty).await.unwrap_err().contains("no other history"));
+    fs::rename(backup.path("away"), snapshot).unwrap();
+
+    restore_member(&backup, &mut cluster.members[0], &["--history", &lost]).await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    for history in [&empty, &lost] {
+        remove(history).await.unwrap();
+    }
+    assert_eq!(restored(&backup, &[]).await, hash(&mut cluster.clients().await, 0).await);
+}
+
+#[tokio::test]
+async fn two_restores_with_the_same_raised_revision_are_two_histories() {
+    let mut cluster = Cluster::single().await;
+    let source = Backup::local();
+    let mut clients = cluster.clients().await;
+    let early = put(&mut clients, "a", "1").await;
+    let process = source.follow(&cluster.endpoints(), &[]).await;
+    put(&mut clients, "b", "1").await;
+    process.stop(&source).await;
+
+    let backup = Backup::local();
+    restore_member(&source, &mut cluster.members[0], &[&format!("--rev={early}")]).await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    backup.reaches(hash(&mut cluster.clients().await, 0).await.0).await;
+    restore_member(&source, &mut cluster.members[0], &[]).await;
+    let mut clients = cluster.clients().await;
+    backup.reaches(put(&mut clients, "c", "1").await).await;
+    process.stop(&backup).await;
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+}
+
+#[tokio::test]
+async fn history_with_the_old_key_stays_although_both_processes_ran_at_once() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local().encrypted();
+    let mut clients = cluster.clients().await;
+    let stop_load = Cell::new(false);
+    // With steady writes, no two segments have the same revisions.
+    let load = async {
+        while !stop_load.get() {
+            put(&mut clients, "k", "v").await;
+            pause_load().await;
+        }
+    };
+    let update = async {
+        let old = backup.follow(&cluster.endpoints(), &[]).await;
+        let backup = backup.encrypted();
+        let mut new = backup.follow(&cluster.endpoints(), QUICK_PRUNES).await;
+        old.stop(&backup).await;
+        new.logs("old objects").await;
+        new.stop(&backup).await;
+        stop_load.set(true);
+        backup
+    };
+    let ((), backup) = tokio::join!(load, update);
+    assert!(backup.hash(&[]).await.unwrap_err().contains("2 histories that could be meant"));
 }
 
 #[tokio::test]

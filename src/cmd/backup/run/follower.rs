@@ -258,6 +258,7 @@ async fn check_history(connection: &Connection, recorder: &Recorder, first: &Pol
     let last = recorder.place().last;
     let recent: Vec<&Object> = recorder.recent().filter(|segment| segment.first >= first.poll.compact_revision).collect();
     let ended = |reason: String| Err(End::History(reason));
+    let nothing_to_compare = || ended(format!("the cluster has no events left to compare with revision {last} of the backup"));
     let start = match recent.first() {
         _ if first.cluster != recorder.cluster() => {
             return ended(format!("cluster {:x} has replaced {:x}", first.cluster, recorder.cluster()));
@@ -266,16 +267,18 @@ async fn check_history(connection: &Connection, recorder: &Recorder, first: &Pol
             return ended(format!("the revision has fallen from {last} to {}", first.poll.revision));
         }
         _ if first.time + CLOCK_SKEW_MILLIS_MAX < recorder.place().ended => return ended("the clock was set back".into()),
-        None => return ended(format!("the cluster has no events left to compare with revision {last} of the backup")),
+        None => return nothing_to_compare(),
         Some(oldest) => oldest.first,
     };
     let mut changes = within(Changes::open(connection, start)).await?;
     let mut digests = vec![EventDigest::default(); recent.len()];
+    let mut has_events = false;
     loop {
         match changes.next_up_to(last).await? {
             Some(Change::Event(revision, event)) => {
                 let at = recent.partition_point(|segment| segment.last < revision);
                 digests.get_mut(at).into_iter().for_each(|digest| digest.add(&event));
+                has_events = true;
             }
             Some(Change::Compacted) => return ended(format!("a compaction has overtaken the backup after revision {last}")),
             Some(Change::Complete(revision) | Change::Progress(revision)) if revision < last => {}
@@ -285,7 +288,8 @@ async fn check_history(connection: &Connection, recorder: &Recorder, first: &Pol
     if recent.iter().zip(digests).any(|(segment, digest)| digest.finish(keys) != segment.digest) {
         return ended(format!("the cluster has other events up to revision {last}, or --recipient has changed"));
     }
-    Ok(changes)
+    // A restore that raises the revision makes one without events. Two different restores can make the same one.
+    if has_events { Ok(changes) } else { nothing_to_compare() }
 }
 
 async fn within<T>(request: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
