@@ -8,11 +8,11 @@ use std::{
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorate_backup::{Backup, Millis, Moment, Rebuilt, format_time};
-use quorate_core::offline::backup::{REVISION_MARGIN, Source as RestoreSource};
+use quorate_core::offline::backup::Source as RestoreSource;
 
 use super::{
     source::Source,
-    undo::{Namespace, Selection, Undo, parse_name},
+    undo::{Namespace, Selection, Undo, parse_name, parse_root},
 };
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
@@ -78,13 +78,7 @@ pub(crate) struct Args {
     kubernetes_namespace: Option<String>,
 
     /// The prefix of the keys of Kubernetes, which is --etcd-prefix of its API server
-    #[arg(
-        long,
-        value_name = "PREFIX",
-        default_value = "/registry",
-        requires = "kubernetes_namespace",
-        conflicts_with = "prefix"
-    )]
+    #[arg(long, value_name = "PREFIX", default_value = "/registry", requires = "selection")]
     kubernetes_prefix: String,
 
     /// Also delete the keys of the prefix or namespace that did not exist at that moment
@@ -119,7 +113,7 @@ impl Args {
                 return Err(CliError::new(Kind::Io, format!("{} is no local folder", folder_of(path).display())));
             }
             Some(_) => output.check_rows()?,
-            None => self.target.check()?,
+            None => self.target.check_for_moment()?,
         }
         let moment = self.named_moment().unwrap_or(Moment::Newest);
         let rebuilt = self.source.read(async |backup| Ok(backup.rebuild(moment).await?)).await?;
@@ -151,6 +145,7 @@ impl Args {
         report(&rebuilt);
         let undo = Undo {
             selection,
+            kubernetes_root: parse_root(&self.kubernetes_prefix),
             deletes_added: self.delete_added,
             shows_values: self.show_values,
             is_dry: self.dry_run,
@@ -165,7 +160,7 @@ impl Args {
 
     /// The keys to write back into the cluster, if that is the target.
     fn selection(&self) -> Option<Selection> {
-        let namespace = self.kubernetes_namespace.clone().map(|name| Namespace::new(name, &self.kubernetes_prefix));
+        let namespace = self.kubernetes_namespace.clone().map(|name| Namespace::new(name, parse_root(&self.kubernetes_prefix)));
         let prefix = self.prefix.clone().map(key::bytes);
         namespace.map(Selection::Namespace).or(prefix.map(Selection::Prefix))
     }
@@ -177,7 +172,7 @@ fn report(Rebuilt { revision, time, history, .. }: &Rebuilt) {
 
 /// Writes the file, which gets its name when it is complete and on disk.
 fn write_snapshot(
-    Rebuilt { mut file, revision, time, seen_revision, .. }: Rebuilt,
+    Rebuilt { mut file, revision, time, raise, .. }: Rebuilt,
     path: &Path,
     output: &Output,
 ) -> Result<(), CliError> {
@@ -191,10 +186,11 @@ fn write_snapshot(
         std::fs::File::open(folder)?.sync_all()
     };
     write().map_err(CliError::of_file(path))?;
-    let bump = (seen_revision - revision).saturating_add(REVISION_MARGIN);
+    let bump = raise.to - revision;
     note(format_args!(
-        "Clients have seen revision {seen_revision} or later ones. `quorate snapshot restore` raises the revision above them. \
-         etcd's etcdutl needs --bump-revision {bump} --mark-compacted for that."
+        "Clients have seen revision {} or later ones. `quorate snapshot restore` raises the revision above them. \
+         etcd's etcdutl needs --bump-revision {bump} --mark-compacted for that.",
+        raise.seen
     ));
     let row =
         row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time), "bump_revision" => bump];

@@ -69,12 +69,19 @@ pub(crate) struct RestoreTarget {
 }
 
 impl RestoreTarget {
-    /// Checks the flags, for a command that works for long before it can call [`RestoreTarget::fill`].
-    pub(crate) fn check(&self) -> Result<(), CliError> {
+    /// Checks the flags before a moment of a continuous backup is read, which can take long.
+    pub(crate) fn check_for_moment(&self) -> Result<(), CliError> {
         if (self.bump_revision != 0) != self.mark_compacted {
             return Err(failure(BackupError::BumpAlone));
         }
-        self.member.cluster().map(drop)
+        let has_several_members = self.member.cluster()?.members.len() > 1;
+        if has_several_members && self.bump_revision == 0 && !self.keep_revision {
+            let error = CliError::bad_args("members that are restored separately would begin at different revisions");
+            return Err(
+                error.hint("Make one file with --snapshot-file. Then run `quorate snapshot restore` with it for each member.")
+            );
+        }
+        Ok(())
     }
 
     /// Makes the directory. The result is reported on standard error, as by etcdutl.

@@ -10,6 +10,7 @@ use std::{
 
 use futures_util::{Stream, StreamExt, stream};
 use quorate_proto::mvccpb::Event;
+use quorate_state::etcd::Raise;
 
 use crate::{
     catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan, UNRECORDED_MILLIS_MAX},
@@ -28,6 +29,8 @@ pub(crate) const MISSING: &str = "it is missing";
 const DOWNLOADS_AT_A_TIME: usize = 16;
 /// How far beyond a moment segments are searched for TTLs and passwords.
 const LOOK_AHEAD_MILLIS: Millis = 30 * 60 * 1000;
+/// What etcd 3.7's guide to disaster recovery adds to a revision. It covers a week of 1,500 writes a second.
+const REVISION_MARGIN: i64 = 1_000_000_000;
 /// Enough of an object to try the keys.
 const HEADER_BYTES: u64 = 1 << 16;
 
@@ -145,7 +148,7 @@ impl<'a> Backup<'a> {
         let goal = self.goal(moment)?;
         self.check_unique(&goal).await?;
         self.warn_of_dead_ends(&goal);
-        let purpose = Purpose::Restore { seen_revision: self.seen_revision };
+        let purpose = Purpose::Restore(raise_above(self.seen_revision, now()));
         let mut failure: Option<Error> = None;
         loop {
             let Some(plan) = self.catalog.plan(&goal) else {
@@ -304,6 +307,15 @@ impl<'a> Backup<'a> {
         to.rewind()?;
         Ok(to)
     }
+}
+
+/// Chooses the first revision of a restored cluster: the time in microseconds since 1970.
+///
+/// Clients may have seen revisions that the backup lacks, also those of an earlier restore. No cluster makes a million
+/// revisions a second, so the time is above them all. The margin is for a wrong clock.
+fn raise_above(seen: i64, now: Millis) -> Raise {
+    let micros = now * 1000;
+    Raise { seen, to: if micros > seen { micros } else { seen.saturating_add(REVISION_MARGIN) } }
 }
 
 fn is_from_future(object: &Object) -> bool {

@@ -15,7 +15,7 @@ use quorate_proto::{
     authpb::User,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use quorate_state::etcd::{AddRecord, EtcdFileError, Survivors, Unversioned, Users, advance, for_each_record};
+use quorate_state::etcd::{AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
     revision::Revision,
@@ -41,8 +41,8 @@ pub struct Rebuilt {
     pub revision: i64,
     pub time: Millis,
     pub history: u64,
-    /// The highest revision in any history of the backup. The file has it too.
-    pub seen_revision: i64,
+    /// The file has it too.
+    pub raise: Raise,
     /// The TTL of each lease, in seconds.
     pub leases: BTreeMap<i64, i64>,
 }
@@ -50,8 +50,8 @@ pub struct Rebuilt {
 /// What a database is rebuilt for.
 #[derive(Clone, Copy)]
 pub(crate) enum Purpose {
-    /// It lacks the compacted records. Clients have seen the revisions up to this one.
-    Restore { seen_revision: i64 },
+    /// It lacks the compacted records.
+    Restore(Raise),
     /// It has all records, because a hash may be from before the last compaction.
     Verify,
 }
@@ -169,7 +169,9 @@ impl Replay {
 
     fn poll(&mut self, poll: Poll, time: Millis) {
         let is_before = self.reach(poll.revision, time);
-        if is_before {
+        // The first poll of a connection has the compactions that nothing has followed. They may precede the moment.
+        let ends_pause = poll.has_all_leases && !self.is_polled;
+        if is_before || ends_pause {
             self.state.compact_revision =
                 self.state.compact_revision.max(if poll.compact_revision > 0 { poll.compact_revision } else { -1 });
         }
@@ -230,8 +232,8 @@ impl Replay {
         self.settle_users(warn);
         self.state.compact_revision = self.state.compact_revision.min(self.revision);
         let swept_to = match purpose {
-            Purpose::Restore { seen_revision } => {
-                self.state.seen_revision = seen_revision;
+            Purpose::Restore(raise) => {
+                self.state.raise = raise;
                 self.state.compact_revision
             }
             Purpose::Verify => 0,
@@ -252,7 +254,7 @@ impl Replay {
             revision: self.revision,
             time: self.time,
             history: self.base.run.history,
-            seen_revision: self.state.seen_revision,
+            raise: self.state.raise,
             leases: self.state.leases,
         })
     }

@@ -98,9 +98,9 @@ async fn deleted_namespace_comes_back_alone_and_owners_first() {
     assert!(own.iter().all(|(key, value)| restored[key].value == *value));
     let revisions =
         |part: &'static str| restored.iter().filter(move |(key, _)| key.contains(part)).map(|(_, kv)| kv.mod_revision);
-    assert!(revisions("/sites/").max() <= revisions("/replicasets/").min());
-    assert!(revisions("/replicasets/").max() <= revisions("/pods/").min());
-    assert!(revisions("/pods/").max() <= revisions("/secrets/").min());
+    assert!(revisions("/sites/").max() < revisions("/replicasets/").min());
+    assert!(revisions("/replicasets/").max() < revisions("/pods/").min());
+    assert!(revisions("/pods/").max() < revisions("/secrets/").min());
     assert_eq!(revisions("/namespaces/").max(), revisions("/").max());
     assert!(restore(&["--delete-added"]).await.1.contains("0 keys would be written"));
 }
@@ -167,4 +167,51 @@ async fn object_with_another_uid_is_deleted_before_the_old_one_returns() {
 
     let (code, printed) = undo(&backup, &cluster, &["--into-cluster", "--prefix=/mistyped/"]).await;
     assert!(code == 7 && printed.contains("no key of that moment"), "{printed}");
+}
+
+#[tokio::test]
+async fn volume_and_address_of_newer_objects_are_spared() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let service = |uid: &str, ip: &str, port: u16| {
+        json!({"metadata": {"uid": uid}, "spec": {"clusterIPs": [ip], "ports": [{"nodePort": port}]}}).to_string()
+    };
+    let database = "/registry/shops.example/databases/shop/db";
+    let saved = [
+        (NAMESPACE, object("shop", None)),
+        (database, object("old", None)),
+        ("/registry/services/specs/shop/address", service("a", "10.0.0.7", 0)),
+        ("/registry/services/specs/shop/port", service("b", "10.0.0.8", 30080)),
+        ("/registry/services/specs/shop/headless", service("c", "None", 0)),
+    ];
+    let moment = put_all(&clients, saved.clone().map(|(key, value)| (key.to_owned(), value))).await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    txn(&mut clients, saved[1..].iter().map(|(key, _)| delete_op(*key))).await.unwrap();
+    let claim = "/registry/persistentvolumeclaims/shop/data";
+    let newer = [
+        (database, object("new", None)),
+        ("/registry/statefulsets/shop/db", object("set", Some("new"))),
+        (claim, object("claim", Some("set"))),
+        ("/registry/services/specs/other/web", service("d", "10.0.0.7", 30080)),
+        ("/registry/services/specs/other/headless", service("e", "None", 0)),
+    ];
+    put_all(&clients, newer.map(|(key, value)| (key.to_owned(), value))).await;
+
+    let before = all_keys(&mut clients).await;
+    let rev = format!("--rev={moment}");
+    for selection in ["--kubernetes-namespace=shop", "--prefix=/registry/shops.example/"] {
+        let (code, printed) = undo(&backup, &cluster, &["--into-cluster", selection, &rev]).await;
+        assert!(code == 7 && printed.contains(&format!("could delete \"{claim}\" and its volume")), "{printed}");
+        assert_eq!(all_keys(&mut clients).await, before);
+    }
+
+    // The operator has detached the claim.
+    put(&mut clients, claim, object("claim", None)).await;
+    let (code, printed) = undo(&backup, &cluster, &["--kubernetes-namespace=shop", &rev, "--delete-added"]).await;
+    assert!(code == 7 && printed.contains("its address 10.0.0.7") && printed.contains("its node port 30080"), "{printed}");
+    let after = all_keys(&mut clients).await;
+    let own: Vec<_> = after.keys().filter(|key| key.contains("/shop/")).collect();
+    assert_eq!(own, [claim, "/registry/services/specs/shop/headless", database]);
+    assert_eq!(after[database].value, object("old", None));
 }

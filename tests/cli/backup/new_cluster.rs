@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use quorate_core::offline::backup::REVISION_MARGIN;
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 
 use super::{hash, restore_member, restored};
@@ -56,6 +55,22 @@ async fn moment_lacks_the_history_that_the_cluster_had_compacted() {
     let bytes = backup.path("moment.db").metadata().unwrap().len() as usize;
     assert!((VALUE_BYTES..2 * VALUE_BYTES).contains(&bytes), "{bytes}");
     backup.run("verify", &[]).await.unwrap();
+}
+
+#[tokio::test]
+async fn compaction_that_no_process_has_followed_is_applied() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    backup.reaches(put(&mut clients, "k", "old").await).await;
+    let compacted = put(&mut clients, "k", "new").await;
+    process.stop(&backup).await;
+    compact_all(&mut clients).await;
+    let moment = put(&mut clients, "other", "1").await;
+    put(&mut clients, "other", "2").await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    assert_eq!(backup.hash(&[&format!("--rev={moment}")]).await.unwrap().compact_revision, compacted);
 }
 
 #[tokio::test]
@@ -118,34 +133,40 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     let rev = format!("--rev={moment}");
 
     restore_member(&backup, &mut cluster.members[0], &[&rev]).await;
-    assert_eq!(revision(&cluster).await, seen + REVISION_MARGIN);
+    assert!(revision(&cluster).await > seen);
     assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().kvs[0].value, "restored");
     let resumed =
         command::output(&mut command::etcdctl(&cluster.endpoints(), &["watch", "k", &format!("--rev={}", seen + 1)])).await;
     assert!(String::from_utf8_lossy(&resumed.stderr).contains("has been compacted"), "{resumed:?}");
 
     // A cluster of several members is restored from a file.
+    let separately = backup.run("restore", &["--initial-cluster=default=http://localhost:2380,b=http://b:2380"]).await;
+    assert!(separately.unwrap_err().contains("Make one file with --snapshot-file"));
+    // The backup does not know the revisions of the first restore.
+    let unsaved = put(&mut cluster.clients().await, "k", "unsaved").await;
     let printed = backup.run("restore", &[&rev, "--snapshot-file=first.db"]).await.unwrap();
-    assert!(printed.contains(&format!("--bump-revision {} --mark-compacted", seen - moment + REVISION_MARGIN)), "{printed}");
+    let bump: i64 = printed.split(' ').skip_while(|word| *word != "--bump-revision").nth(1).unwrap().parse().unwrap();
+    assert!(moment + bump > unsaved, "{printed}");
     let file = backup.path("first.db");
     for (flags, expected, message) in [
         (&["--keep-revision"][..], moment, "wrote revision"),
         (&["--bump-revision=1", "--mark-compacted"], moment + 1, "which --bump-revision does not pass"),
-        (&[], seen + REVISION_MARGIN, "raised revision"),
+        (&[], moment + bump, "raised revision"),
     ] {
         let printed = restore_file(&mut cluster.members[0], &[&[text(&file)], flags].concat()).await;
         assert_eq!(revision(&cluster).await, expected);
         assert!(printed.contains(message), "{printed}");
     }
 
-    // The second restore must pass the revisions of the first.
+    // The backup of the restored cluster works too.
     let first = backup.histories().await.remove(0);
     let seen = put(&mut cluster.clients().await, "k", "second").await;
     backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
     let saved = backup.path("saved.db");
     command::stdout(&mut command::quorate(&cluster.endpoints(), &["snapshot", "save", text(&saved)])).await;
+    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut cluster.clients().await, 0).await);
     restore_member(&backup, &mut cluster.members[0], &["--history", &first]).await;
-    assert_eq!(revision(&cluster).await, seen + REVISION_MARGIN);
+    assert!(revision(&cluster).await > seen);
 
     // A single snapshot does not know what clients have seen.
     assert!(restore_file(&mut cluster.members[0], &[text(&saved)]).await.contains("give --bump-revision"));

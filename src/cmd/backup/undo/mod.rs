@@ -6,11 +6,13 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`directories`] | the directories and TTLs of the HTTP keys API |
+//! | [`hazards`] | changes that would harm the present objects of Kubernetes |
 //! | [`namespace`] | the keys of a Kubernetes namespace, and the moment before its deletion |
 //! | [`objects`] | what Kubernetes needs when its objects are written behind its back |
 //! | [`writer`] | the conditional writes, and their leases |
 
 mod directories;
+mod hazards;
 mod namespace;
 mod objects;
 mod writer;
@@ -30,11 +32,15 @@ use crate::cmd::support::{
     terminal::confirm,
 };
 use directories::TreeUndo;
-pub(super) use namespace::{Namespace, parse_name};
+use hazards::Hazards;
+pub(super) use namespace::{Namespace, parse_name, parse_root};
+use objects::Stage;
 use writer::{Change, Writer};
 
 pub(super) struct Undo {
     pub selection: Selection,
+    /// The prefix of all keys of Kubernetes. It ends with a slash.
+    pub kubernetes_root: Bytes,
     pub deletes_added: bool,
     pub shows_values: bool,
     pub is_dry: bool,
@@ -53,7 +59,7 @@ pub(super) enum Selection {
 struct Skipped {
     added: u64,
     expired: u64,
-    /// The quoted keys of volume claims that were created again.
+    /// The quoted keys of volume claims that were created since.
     claims: Vec<String>,
 }
 
@@ -71,23 +77,26 @@ impl Undo {
         if let Selection::Namespace(namespace) = &self.selection {
             namespace.warn_of_lost_volumes(&session.client, &keys).await?;
         }
+        // Without --rev, the next run might take another moment, because the backup records these changes too.
+        let rerun = format!("run the command again, with --rev {} as its moment", rebuilt.revision);
+        let hazards = Hazards { client: &session.client, root: &self.kubernetes_root, selection: &self.selection };
+        let left_out = hazards.leave_out_taken_services(&mut changes, &keys).await?;
+        hazards.check_claims(&changes, &rerun).await?;
+
         let count = progress::keys_and_directories(changes.len() as u64, tree.directories());
         let is_unchanged = changes.is_empty() && tree.directories() == 0;
         if self.is_dry || is_unchanged {
             note(format_args!("{count} would be written or deleted; nothing was changed"));
-            return Ok(());
+        } else {
+            if self.asks && io::stdin().is_terminal() && !confirm(&format!("Write or delete {count}?"))? {
+                return Err(CliError::new(Kind::Unmet, "nothing was changed"));
+            }
+            objects::sort_owners_first(&mut changes, &keys)?;
+            write(Writer::new(&session.client, keys, tree, rebuilt.leases), &changes, &count, &rerun).await?;
         }
-        if self.asks && io::stdin().is_terminal() && !confirm(&format!("Write or delete {count}?"))? {
-            return Err(CliError::new(Kind::Unmet, "nothing was changed"));
-        }
-        objects::sort_owners_first(&mut changes, &keys)?;
-        let mut writer = Writer::new(&session.client, keys, tree, rebuilt.leases);
-        let written = progress::until_signal(writer.write(&changes)).await;
-        note(format_args!("{} of {count} written or deleted", writer.done));
-        written.map_err(|error| error.hint("Run the command again for the remaining keys."))?;
-        if writer.conflicts > 0 {
-            let text = format!("{} changed meanwhile, and stayed as they are", progress::keys(writer.conflicts));
-            return Err(CliError::new(Kind::Unmet, text).hint("Run the command again to see their differences."));
+        if left_out > 0 {
+            let error = CliError::new(Kind::Unmet, format!("services that are left out: {left_out}"));
+            return Err(error.hint(format!("Create them again with kubectl. Or free their addresses, and {rerun}.")));
         }
         Ok(())
     }
@@ -135,7 +144,8 @@ impl Undo {
             }
             let is_another_object =
                 now.as_ref().zip(then.as_ref()).is_some_and(|(now, then)| objects::have_other_uids(now, then));
-            if is_another_object && objects::is_volume_claim(&key) {
+            let deletes = then.is_none() || is_another_object;
+            if deletes && key.starts_with(&self.kubernetes_root) && objects::is_volume_claim(&key) {
                 skipped.claims.push(quote(&key));
                 continue;
             }
@@ -143,8 +153,9 @@ impl Undo {
                 // A copy, so that the page of the scan is not kept.
                 key: Bytes::copy_from_slice(&key),
                 revision: now.as_ref().map_or(0, |kv| kv.mod_revision),
-                deletes: then.is_none() || is_another_object,
+                deletes,
                 writes: then.is_some(),
+                stage: Stage::default(),
             });
             text_diff::print_change(output, &mut list, key, [now, then].map(|kv| Some(kv?.value)), !self.shows_values)?;
         }
@@ -199,6 +210,18 @@ impl Selection {
     }
 }
 
+/// Makes the changes, and reports how many of `count` were made.
+async fn write(mut writer: Writer<'_>, changes: &[Change], count: &str, rerun: &str) -> Result<(), CliError> {
+    let written = progress::until_signal(writer.write(changes)).await;
+    note(format_args!("{} of {count} written or deleted", writer.done));
+    written.map_err(|error| error.hint(format!("For the remaining keys, {rerun}.")))?;
+    if writer.conflicts > 0 {
+        let text = format!("{} changed meanwhile, and stayed as they are", progress::keys(writer.conflicts));
+        return Err(CliError::new(Kind::Unmet, text).hint(format!("To see their differences, {rerun}.")));
+    }
+    Ok(())
+}
+
 /// What is compared. A lease may have been replaced by another one.
 fn contents(kv: &KeyValue) -> (&Bytes, bool) {
     (&kv.value, kv.lease != 0)
@@ -221,8 +244,7 @@ fn explain(changes: &[Change], skipped: &Skipped) {
     }
     for claim in &skipped.claims {
         note(format_args!(
-            "Warning: {claim} was created again with another uid, and stays, because its deletion could delete its volume; \
-             for the old claim, delete it with kubectl and run the command again"
+            "Warning: {claim} was created after that moment, and stays, because its deletion could delete its volume"
         ));
     }
 }

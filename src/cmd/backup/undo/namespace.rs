@@ -43,14 +43,18 @@ pub(crate) fn parse_name(name: &str) -> Result<String, String> {
     Err(format!("the name of a namespace has 1 to {NAME_BYTES_MAX} lower-case letters, digits and hyphens"))
 }
 
+/// Turns the API server's `--etcd-prefix` into the prefix of its keys. As there, slashes at its ends do not matter.
+pub(crate) fn parse_root(prefix: &str) -> Bytes {
+    match prefix.trim_matches('/') {
+        "" => "/".into(),
+        folder => format!("/{folder}/").into(),
+    }
+}
+
 impl Namespace {
-    /// `prefix` is the API server's `--etcd-prefix`. As there, slashes at its ends do not matter.
-    pub(crate) fn new(name: String, prefix: &str) -> Self {
-        let root = match prefix.trim_matches('/') {
-            "" => "/".to_owned(),
-            folder => format!("/{folder}/"),
-        };
-        Self { key: format!("{root}namespaces/{name}").into(), root: root.into(), name }
+    pub(crate) fn new(name: String, root: Bytes) -> Self {
+        let key = [&root[..], b"namespaces/", name.as_bytes()].concat().into();
+        Self { name, root, key }
     }
 
     pub(super) fn root(&self) -> &Bytes {

@@ -3,7 +3,7 @@
 //! | rule | reason |
 //! |---|---|
 //! | An object with another uid is deleted before the old one returns. | If a put changes the uid of an owner, the garbage collector of Kubernetes 1.34.3 does not delete its dependents. |
-//! | Owners are written before their dependents. | The garbage collector deletes an object whose owner does not exist. |
+//! | Owners are written a second before their dependents. | The garbage collector deletes an object whose owner does not exist. |
 //! | A namespace is written last. | Until it exists, the API server refuses the objects that controllers would add to it. |
 //!
 //! The contents of an object are unknown if it is encrypted at rest, or of a kind that we cannot decode.
@@ -52,14 +52,34 @@ impl Object {
         self.0["spec"]["volumeName"].as_str()
     }
 
+    /// What a service holds that no other one may have, such as `address 10.0.0.7` and `node port 30080`.
+    pub(super) fn addresses(&self) -> Vec<String> {
+        let spec = &self.0["spec"];
+        let ips = elements(&spec["clusterIPs"]).filter_map(Value::as_str).filter(|ip| *ip != "None");
+        let ports = elements(&spec["ports"]).map(|port| &port["nodePort"]).chain([&spec["healthCheckNodePort"]]);
+        let ports = ports.filter_map(Value::as_i64).filter(|port| *port != 0);
+        ips.map(|ip| format!("address {ip}")).chain(ports.map(|port| format!("node port {port}"))).collect()
+    }
+
+    pub(super) fn owned(&self, key: Bytes) -> Owned {
+        let owner_uids = elements(&self.0["metadata"]["ownerReferences"]).map(|owner| owner["uid"].to_string()).collect();
+        Owned { key, uid: self.uid(), owner_uids }
+    }
+
     fn uid(&self) -> String {
         self.0["metadata"]["uid"].to_string()
     }
+}
 
-    fn owner_uids(&self) -> Vec<String> {
-        let owners = self.0["metadata"]["ownerReferences"].as_array().into_iter().flatten();
-        owners.map(|owner| owner["uid"].to_string()).collect()
-    }
+/// A readable object with its owners.
+pub(super) struct Owned {
+    pub key: Bytes,
+    pub uid: String,
+    pub owner_uids: Vec<String>,
+}
+
+fn elements(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 /// Whether a value is an object of Kubernetes, also an opaque one.
@@ -69,6 +89,11 @@ pub(super) fn is_object(value: &[u8]) -> bool {
 
 pub(super) fn is_volume_claim(key: &[u8]) -> bool {
     resource_of(key) == VOLUME_CLAIMS
+}
+
+/// Whether the resource of an opaque object is one that often owns others.
+pub(super) fn may_own_others(key: &[u8]) -> bool {
+    opaque_stage(key) != Stage::OpaqueDependent
 }
 
 /// Whether two versions of a key are different objects. An opaque one counts as different if its key was created again.
@@ -81,7 +106,7 @@ pub(super) fn have_other_uids(one: &KeyValue, other: &KeyValue) -> bool {
 
 /// When a key is written. The variants are in that order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+pub(super) enum Stage {
     /// An opaque object that is in neither list of resources, such as a custom resource.
     OpaqueOwner,
     /// An object with this many levels of owners to be written. Keys of other programs have 0.
@@ -92,7 +117,13 @@ enum Stage {
     Namespace,
 }
 
-/// Sorts the changes so that each owner precedes its dependents. Keys of other programs keep their order.
+impl Default for Stage {
+    fn default() -> Self {
+        Self::Depth(0)
+    }
+}
+
+/// Sets the stages of the changes, and sorts them so that each owner precedes its dependents. Keys of other programs keep their order.
 pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Result<(), CliError> {
     let mut stages = HashMap::new();
     let mut readable = Vec::new();
@@ -101,21 +132,17 @@ pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Re
         if saved.key.rsplit(|byte| *byte == b'/').nth(1) == Some(b"namespaces") {
             stages.insert(saved.key, Stage::Namespace);
         } else if let Some(object) = Object::decode(&saved.value) {
-            readable.push(Owned { key: saved.key, uid: object.uid(), owner_uids: object.owner_uids() });
+            readable.push(object.owned(saved.key));
         } else {
             stages.insert(saved.key, opaque_stage(&change.key));
         }
     }
     stages.extend(depths(readable).into_iter().map(|(key, depth)| (key, Stage::Depth(depth))));
-    changes.sort_by_cached_key(|change| stages.get(&change.key).copied().unwrap_or(Stage::Depth(0)));
+    for change in &mut *changes {
+        change.stage = stages.get(&change.key).copied().unwrap_or_default();
+    }
+    changes.sort_by_key(|change| change.stage);
     Ok(())
-}
-
-/// A readable object with its owners.
-struct Owned {
-    key: Bytes,
-    uid: String,
-    owner_uids: Vec<String>,
 }
 
 /// Returns for each object the length of its longest chain of owners among the objects.

@@ -1,6 +1,9 @@
 //! Deletes and writes keys in batches. Each key is changed only if it still has the revision that was compared.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
@@ -8,7 +11,7 @@ use quorate_proto::etcdserverpb::{
     response_op::Response,
 };
 
-use super::directories::TreeUndo;
+use super::{directories::TreeUndo, objects::Stage};
 use crate::cmd::support::{
     client::{Client, call},
     error::{CliError, note},
@@ -23,6 +26,9 @@ use crate::cmd::support::{
 
 /// The keys that changed meanwhile and are named. Further ones are only counted.
 const NAMED_CONFLICTS_MAX: u64 = 100;
+/// Kubernetes learns of each resource through a separate watch, and we cannot ask what it has seen. Without a pause,
+/// the garbage collector of 1.34.3 sometimes saw a pod before its owners, and deleted these.
+const STAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// A key that differs from the moment.
 pub(super) struct Change {
@@ -33,6 +39,7 @@ pub(super) struct Change {
     pub deletes: bool,
     /// Whether the key of the moment is written. All deletions come first.
     pub writes: bool,
+    pub stage: Stage,
 }
 
 pub(super) struct Writer<'c> {
@@ -82,26 +89,41 @@ impl<'c> Writer<'c> {
     pub(super) async fn write(&mut self, changes: &[Change]) -> Result<(), CliError> {
         let bar = progress::bar("Writing", Some(changes.len() as u64));
         self.tree.write_directories(self.client).await?;
-        for change in changes.iter().rev().filter(|change| change.deletes) {
-            let request = Request::RequestDeleteRange(DeleteRangeRequest { key: change.key.clone(), ..Default::default() });
-            self.add(Operation { key: change.key.clone(), revision: change.revision, request, completes: !change.writes })
-                .await?;
-            bar.set_position(self.done);
-        }
-        self.send().await?;
-        for change in changes.iter().filter(|change| change.writes) {
-            if self.changed.contains(&change.key) {
-                continue;
+
+        let deletions: Vec<_> = changes.iter().rev().filter(|change| change.deletes).collect();
+        let is_namespace = |change: &Change| change.stage == Stage::Namespace;
+        for (place, stage) in deletions.chunk_by(|one, other| is_namespace(one) == is_namespace(other)).enumerate() {
+            pause_unless_first(place).await;
+            for change in stage {
+                self.delete(change).await?;
+                bar.set_position(self.done);
             }
-            let saved = self.keys.get(&change.key)?.expect("a key is written only if the moment has it");
-            let lease = self.lease(saved.lease).await?;
-            let request = Request::RequestPut(PutRequest { key: saved.key, value: saved.value, lease, ..PutRequest::default() });
-            let revision = if change.deletes { 0 } else { change.revision };
-            self.add(Operation { key: change.key.clone(), revision, request, completes: true }).await?;
-            bar.set_position(self.done);
+            self.send().await?;
         }
-        self.send().await?;
+
+        let writes: Vec<_> = changes.iter().filter(|change| change.writes && !self.changed.contains(&change.key)).collect();
+        for (place, stage) in writes.chunk_by(|one, other| one.stage == other.stage).enumerate() {
+            pause_unless_first(place).await;
+            for change in stage {
+                self.put(change).await?;
+                bar.set_position(self.done);
+            }
+            self.send().await?;
+        }
         self.tree.remove_directories(self.client).await
+    }
+
+    async fn delete(&mut self, change: &Change) -> Result<(), CliError> {
+        let request = Request::RequestDeleteRange(DeleteRangeRequest { key: change.key.clone(), ..Default::default() });
+        self.add(Operation { key: change.key.clone(), revision: change.revision, request, completes: !change.writes }).await
+    }
+
+    async fn put(&mut self, change: &Change) -> Result<(), CliError> {
+        let saved = self.keys.get(&change.key)?.expect("a key is written only if the moment has it");
+        let lease = self.lease(saved.lease).await?;
+        let request = Request::RequestPut(PutRequest { key: saved.key, value: saved.value, lease, ..PutRequest::default() });
+        let revision = if change.deletes { 0 } else { change.revision };
+        self.add(Operation { key: change.key.clone(), revision, request, completes: true }).await
     }
 
     /// Adds an operation to the batch. A full batch is sent first.
@@ -154,6 +176,12 @@ impl<'c> Writer<'c> {
         };
         self.leases.insert(id, lease);
         Ok(lease)
+    }
+}
+
+async fn pause_unless_first(place: usize) {
+    if place > 0 {
+        tokio::time::sleep(STAGE_PAUSE).await;
     }
 }
 

@@ -33,7 +33,7 @@ pub use etcd_member::{EtcdMember, Source};
 pub use export::{Export, Exported, export, export_in_place};
 pub use file::{hash_kv, status};
 pub use quorate_state::etcd::{FileHash, FileStatus};
-pub use restore::{REVISION_MARGIN, Restore, Restored, restore};
+pub use restore::{Restore, Restored, restore};
 pub use salvage::{Salvaged, salvage};
 pub use save::IncomingBackup;
 pub use storage_version::{VersionChange, set_storage_version};

@@ -23,7 +23,7 @@ use crate::offline::{
 use quorate_raft::LogPoint;
 use quorate_state::{
     alarm::{AlarmKind, Alarms},
-    etcd::{Extensions, begin_etcd_mode, import, seen_revision},
+    etcd::{Extensions, Raise, begin_etcd_mode, import},
     mvcc::StoredRevisions,
 };
 use quorate_storage::backend::Backend;
@@ -31,10 +31,6 @@ use quorate_storage::{
     backend::{Durable, Lmdb, Table, table::meta},
     data_dir::DataDir,
 };
-
-/// How far a moment of a continuous backup is raised above the highest revision in that backup. Clients may have seen
-/// revisions that it lacks. etcd 3.7's guide to disaster recovery suggests this number, for a week of 1,500 writes a second.
-pub const REVISION_MARGIN: i64 = 1_000_000_000;
 
 /// Options of a restore.
 #[derive(Clone, Debug)]
@@ -48,7 +44,7 @@ pub struct Restore {
     /// Whether to compact all history. It must be set exactly if `bump_revision` is not 0.
     pub mark_compacted: bool,
     /// Whether a moment of a continuous backup keeps its revision and history without `bump_revision`. Otherwise it
-    /// is raised by [`REVISION_MARGIN`] above all revisions in that backup, and compacted.
+    /// is raised as its file says, and compacted.
     pub keeps_revision: bool,
 }
 
@@ -77,7 +73,7 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     }
     let etcd = EtcdMember::open(&wanted.from)?;
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
-    let seen_revision = seen_revision(&etcd.database).map_err(at(wanted.from.path()))?;
+    let raise = Raise::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let total = etcd.database.bytes();
     etcd.check_space(&wanted.to, 0)?;
     let dir = DataDir::begin_filling(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
@@ -91,7 +87,7 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     let data_revision = StoredRevisions::read(state.read()?.as_ref())?.current;
     // They are added last, so that they refuse no entry that etcd has accepted.
     extensions.add_to(&(state.clone() as _))?;
-    let revision = wanted.new_revision(data_revision, seen_revision)?;
+    let revision = wanted.new_revision(data_revision, raise)?;
     let alarms = Alarms::load(state.read()?.as_ref())?.iter().collect();
     clear(state.as_ref(), Table::Alarm)?;
     let cluster = &wanted.cluster;
@@ -104,17 +100,17 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     start_log(&dir, begin, begin.term)?;
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
     dir.end_filling()?;
-    Ok(Restored { data_revision, revision, seen_revision, alarms })
+    Ok(Restored { data_revision, revision, seen_revision: raise.map(|raise| raise.seen), alarms })
 }
 
 impl Restore {
     /// Returns the revision at which the new cluster begins.
-    fn new_revision(&self, data_revision: i64, seen_revision: Option<i64>) -> Result<i64, RecoveryError> {
-        let (revision, bump) = match seen_revision {
-            Some(seen) if self.bump_revision == 0 && !self.keeps_revision => (seen.max(data_revision), REVISION_MARGIN),
-            _ => (data_revision, self.bump_revision),
-        };
-        revision.checked_add(bump).filter(|_| bump >= 0).ok_or(RecoveryError::Bump { revision, bump })
+    fn new_revision(&self, data_revision: i64, raise: Option<Raise>) -> Result<i64, RecoveryError> {
+        if let Some(raise) = raise.filter(|_| self.bump_revision == 0 && !self.keeps_revision) {
+            return Ok(raise.to.max(data_revision));
+        }
+        let bumped = data_revision.checked_add(self.bump_revision).filter(|_| self.bump_revision >= 0);
+        bumped.ok_or(RecoveryError::Bump { revision: data_revision, bump: self.bump_revision })
     }
 }
 

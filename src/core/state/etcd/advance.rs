@@ -8,7 +8,7 @@ use quorate_proto::{authpb, mvccpb::KeyValue, storage::Quota};
 use super::{
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, DOWNGRADE, KEY, LEASE, LeaseRow, META,
-        PREFIX_QUOTAS, SCHEDULED_COMPACTION, SEEN_REVISION, TREE,
+        PREFIX_QUOTAS, RAISE, SCHEDULED_COMPACTION, TREE,
     },
     error::{Result, damaged},
     export::{Rows, write_rows},
@@ -65,8 +65,7 @@ pub struct Unversioned {
     pub users: Users,
     /// The prefix quotas, if they are known to differ from those of the database.
     pub quotas: Option<Vec<Quota>>,
-    /// The highest revision that clients are known to have seen. [`seen_revision`] reads it from the result.
-    pub seen_revision: i64,
+    pub raise: Raise,
     pub tree: SavedTree,
 }
 
@@ -82,20 +81,33 @@ impl Unversioned {
             leases,
             users: Users::read(file)?,
             quotas: None,
-            seen_revision: 0,
+            raise: Raise::default(),
             tree: SavedTree::read(file)?,
         })
     }
 }
 
-/// Returns the highest revision that clients are known to have seen, if the file is a moment of a continuous backup.
-///
-/// etcd keeps the row in the cluster that it restores. So the row counts only while the file has its first revision.
-pub fn seen_revision(file: &Database<impl ReadAt>) -> Result<Option<i64>> {
-    let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == SEEN_REVISION) else { return Ok(None) };
-    let (&[moment, seen], []) = value.as_chunks() else { return Err(damaged(META, &key, "its value is not two revisions")) };
-    let is_that_moment = i64::from_be_bytes(moment) == revision_of_file(file)?;
-    Ok(is_that_moment.then_some(i64::from_be_bytes(seen)))
+/// How the revision of a moment is raised when it is restored. The file has it, so that all members begin alike.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Raise {
+    /// The highest revision that clients are known to have seen.
+    pub seen: i64,
+    /// The revision of the new cluster.
+    pub to: i64,
+}
+
+impl Raise {
+    /// Returns `None` unless the file is a moment of a continuous backup.
+    ///
+    /// etcd keeps the row in the cluster that it restores. So the row counts only while the file has its first revision.
+    pub fn read(file: &Database<impl ReadAt>) -> Result<Option<Self>> {
+        let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == RAISE) else { return Ok(None) };
+        let (&[moment, seen, to], []) = value.as_chunks() else {
+            return Err(damaged(META, &key, "its value is not three revisions"));
+        };
+        let is_that_moment = i64::from_be_bytes(moment) == revision_of_file(file)?;
+        Ok(is_that_moment.then_some(Self { seen: i64::from_be_bytes(seen), to: i64::from_be_bytes(to) }))
+    }
 }
 
 /// Receives records in the order of their revisions. It also gets whether each is a tombstone.
@@ -144,7 +156,7 @@ pub fn advance(
                     let scheduled = Revision::new(state.compact_revision, 0).record_key(false);
                     rows.insert(SCHEDULED_COMPACTION.into(), scheduled.as_ref().into());
                 }
-                rows.insert(SEEN_REVISION.into(), [revision, state.seen_revision].map(i64::to_be_bytes).concat());
+                rows.insert(RAISE.into(), [revision, state.raise.seen, state.raise.to].map(i64::to_be_bytes).concat());
                 rows
             }
             PREFIX_QUOTAS if let Some(quotas) = &state.quotas => {

@@ -158,7 +158,7 @@ struct KeyRows {
 impl KeyImport {
     fn run(&mut self, file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<()> {
         let mut rows = file.bucket(KEY)?.ok_or(EtcdFileError::NoBucket("key"))?;
-        let (mut pending, mut compressor) = (KeyRows::default(), Compressor::default());
+        let (mut pending, mut compressor) = (KeyRows::default(), Compressor::for_import());
         while let Some((key, value)) = rows.next()? {
             self.add(key, Bytes::copy_from_slice(value), &mut pending)?;
             if pending.bytes >= BYTES_PER_COMMIT {

@@ -43,7 +43,7 @@ mod swept;
 #[cfg(test)]
 mod tests;
 
-pub use advance::{AddRecord, Unversioned, Users, advance, seen_revision};
+pub use advance::{AddRecord, Raise, Unversioned, Users, advance};
 pub use cluster::{read_cluster, v2_store};
 pub use entries::{to_etcd_entry, to_log_entry};
 pub use error::EtcdFileError;

@@ -143,9 +143,44 @@ pub struct Compressor {
     passed: usize,
     /// The stored bytes for each plain byte that the last training has reached.
     ratio: f64,
+    /// Only an import has it.
+    drift: Option<Drift>,
+}
+
+/// Notices that the records are compressed worse than before.
+#[derive(Default)]
+struct Drift {
+    /// The bytes of the records since the last comparison.
+    plain_bytes: usize,
+    stored_bytes: usize,
+    /// The lowest ratio of these two since the last change.
+    best_ratio: Option<f64>,
+}
+
+impl Drift {
+    /// Adds a record, and returns whether the last [`TRAINING_BYTES`] needed a quarter more space than earlier ones.
+    fn has_worsened(&mut self, plain_bytes: usize, stored_bytes: usize) -> bool {
+        self.plain_bytes += plain_bytes;
+        self.stored_bytes += stored_bytes;
+        if self.plain_bytes < TRAINING_BYTES {
+            return false;
+        }
+        let ratio = self.stored_bytes as f64 / self.plain_bytes as f64;
+        let best = self.best_ratio.unwrap_or(ratio);
+        let has_worsened = ratio > best * 1.25;
+        *self = Self { best_ratio: Some(if has_worsened { ratio } else { best.min(ratio) }), ..Self::default() };
+        has_worsened
+    }
 }
 
 impl Compressor {
+    /// Returns a compressor that samples each record again as soon as the data changes.
+    ///
+    /// A server does so at each start. An import has the records of many starts, and must fit the same quota.
+    pub fn for_import() -> Self {
+        Self { drift: Some(Drift::default()), ..Self::default() }
+    }
+
     /// Loads the newest dictionary of `disk`. Call it before a commit, unless this compressor has
     /// written all earlier commits.
     pub fn prepare(&mut self, disk: &dyn DurableRead) -> Result<()> {
@@ -163,6 +198,16 @@ impl Compressor {
     /// Returns a batch that compresses appended records.
     pub fn wrap<'a>(&'a mut self, batch: &'a mut dyn Batch) -> impl Batch + 'a {
         CompressingBatch { compressor: self, batch }
+    }
+
+    /// Notes how well a record was compressed. Half of the numbers of dictionaries are left to the server.
+    fn observe(&mut self, plain_bytes: usize, stored_bytes: usize) {
+        let has_numbers = self.newest.as_ref().is_none_or(|newest| newest.number < u8::MAX / 2);
+        if has_numbers && self.drift.as_mut().is_some_and(|drift| drift.has_worsened(plain_bytes, stored_bytes)) {
+            self.samples.clear();
+            self.sample_bytes = 0;
+            self.sample_interval = 0;
+        }
     }
 
     /// Collects samples. Returns the new encoder if they lead to a better dictionary.
@@ -375,7 +420,9 @@ impl Batch for CompressingBatch<'_> {
             new.write_dictionary(self.batch)?;
         }
         let packed = self.compressor.newest.as_mut().and_then(|encoder| encoder.pack(value));
-        self.batch.append(table, key, packed.as_deref().unwrap_or(value))
+        let stored = packed.as_deref().unwrap_or(value);
+        self.compressor.observe(value.len(), stored.len());
+        self.batch.append(table, key, stored)
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
@@ -440,6 +487,16 @@ mod tests {
         assert_eq!(write(&mut compressor, &store, 4000, &[vec![10; 16_000]]), 16_000 / RATIO_MAX);
         // As after a received snapshot, which lacks the second dictionary.
         assert_eq!(write(&mut compressor, &earlier, 2000, &records(2, 900)[..1]), 1000);
+    }
+
+    #[test]
+    fn import_learns_each_new_kind_of_records_early() {
+        let store = MemoryStore::default();
+        let mut compressor = Compressor::for_import();
+        for kind in 0..4 {
+            let of_kind = [records(kind, 900), records(kind, 900), records(kind, 900)].concat();
+            assert!(write(&mut compressor, &store, 5000 * kind as u32, &of_kind) < 150, "kind {kind}");
+        }
     }
 
     #[test]

@@ -1,0 +1,124 @@
+//! Finds the changes that would harm what a Kubernetes cluster has got since the moment.
+//!
+//! The API server guards against these, but the changes are written to its store directly.
+
+use std::collections::{HashMap, HashSet};
+
+use bytes::Bytes;
+
+use super::{
+    Selection,
+    objects::{self, Object, Owned},
+    writer::Change,
+};
+use crate::cmd::support::{
+    client::Client,
+    error::{CliError, Kind, note},
+    gotext::quote,
+    keys::{backup_keys::BackupKeys, requests::with_prefix, scan::Scan},
+};
+
+/// The present objects of a cluster, and the changes that are planned for them.
+pub(super) struct Hazards<'a> {
+    pub client: &'a Client,
+    /// The prefix of all keys of Kubernetes. It ends with a slash.
+    pub root: &'a Bytes,
+    pub selection: &'a Selection,
+}
+
+impl Hazards<'_> {
+    /// Refuses to delete an object that owns a volume claim, also through other objects. The garbage collector would
+    /// delete the claim, and Kubernetes then deletes its volume. `rerun` says how to repeat the command.
+    pub(super) async fn check_claims(&self, changes: &[Change], rerun: &str) -> Result<(), CliError> {
+        let deleted = changes.iter().filter(|change| change.deletes && change.key.starts_with(self.root));
+        let deleted: HashSet<_> = deleted.map(|change| &change.key).collect();
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        let mut claims = self.read_owned(&Selection::Prefix(self.folder("persistentvolumeclaims/"))).await?;
+        claims.retain(|claim| !claim.owner_uids.is_empty());
+        if claims.is_empty() {
+            return Ok(());
+        }
+        // A prefix may have an owner without the objects between it and the claim.
+        let everything = Selection::Prefix(self.root.clone());
+        let scope = if matches!(self.selection, Selection::Namespace(_)) { self.selection } else { &everything };
+        let present = self.read_owned(scope).await?;
+        let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
+        let readable: HashSet<_> = present.iter().map(|object| &object.key).collect();
+        let opaque = deleted.iter().copied().find(|key| !readable.contains(key) && objects::may_own_others(key));
+
+        for claim in claims.iter().filter(|claim| scope.contains(&claim.key)) {
+            let mut owners: Vec<_> = claim.owner_uids.iter().collect();
+            let mut visited = HashSet::new();
+            while let Some(uid) = owners.pop() {
+                let deleted_owner = match by_uid.get(uid) {
+                    Some(owner) if deleted.contains(&owner.key) => Some(&owner.key),
+                    Some(owner) => {
+                        owners.extend(owner.owner_uids.iter().filter(|uid| visited.insert(*uid)));
+                        None
+                    }
+                    None => opaque,
+                };
+                if let Some(owner) = deleted_owner {
+                    return Err(volume_at_risk(&claim.key, owner, rerun));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the services from `changes` whose address or node port another service has taken. Returns their number.
+    pub(super) async fn leave_out_taken_services(&self, changes: &mut Vec<Change>, keys: &BackupKeys) -> Result<u64, CliError> {
+        let folder = self.folder("services/specs/");
+        let changed: HashSet<_> =
+            changes.iter().map(|change| change.key.clone()).filter(|key| key.starts_with(&folder)).collect();
+        if changed.is_empty() {
+            return Ok(0);
+        }
+        let mut holders = HashMap::new();
+        let mut present = Scan::start(self.client, with_prefix(&folder, 0)).await?;
+        while let Some(service) = present.next().await? {
+            if !changed.contains(&service.key) {
+                holders.extend(addresses(&service.value).into_iter().map(|address| (address, quote(&service.key))));
+            }
+        }
+        let mut taken = HashSet::new();
+        for key in changed {
+            let wanted = keys.get(&key)?.map_or_else(Vec::new, |saved| addresses(&saved.value));
+            if let Some((address, holder)) = wanted.iter().find_map(|address| holders.get_key_value(address)) {
+                note(format_args!("Warning: {} is left out, because {holder} now has its {address}", quote(&key)));
+                taken.insert(key);
+            }
+        }
+        changes.retain(|change| !taken.contains(&change.key));
+        Ok(taken.len() as u64)
+    }
+
+    /// Reads the uids and owners of the selected objects. Opaque ones are left out.
+    async fn read_owned(&self, selection: &Selection) -> Result<Vec<Owned>, CliError> {
+        let mut scan = Scan::start(self.client, with_prefix(selection.prefix(), 0)).await?;
+        let mut objects = Vec::new();
+        while selection.next_key(&mut scan).await?.is_some()
+            && let Some(kv) = scan.next().await?
+        {
+            // A copy of the key, so that the page of the scan is not kept.
+            objects.extend(Object::decode(&kv.value).map(|object| object.owned(Bytes::copy_from_slice(&kv.key))));
+        }
+        Ok(objects)
+    }
+
+    fn folder(&self, name: &str) -> Bytes {
+        [&self.root[..], name.as_bytes()].concat().into()
+    }
+}
+
+fn addresses(service: &[u8]) -> Vec<String> {
+    Object::decode(service).map_or_else(Vec::new, |service| service.addresses())
+}
+
+fn volume_at_risk(claim: &[u8], owner: &[u8], rerun: &str) -> CliError {
+    let text = format!("the deletion of {} could delete {} and its volume, so nothing was changed", quote(owner), quote(claim));
+    let hint = format!("Save the files of that volume if you need them, and delete its owner with kubectl. Then {rerun}.");
+    CliError::new(Kind::Unmet, text).hint(hint)
+}
