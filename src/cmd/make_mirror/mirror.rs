@@ -64,7 +64,7 @@ impl Mirror {
         }
         let tree = Tree::of_prefix(&self.source, prefix, request.revision).await?;
         let directories = tree.directories.iter().map(|(key, ttl)| tree::entry(Action::Set, key.clone(), *ttl));
-        self.write(Vec::new(), directories.filter_map(|entry| self.renamed_entry(entry)).collect()).await?;
+        self.write(Vec::new(), directories.filter_map(|entry| self.renamed_entry(&entry)).collect()).await?;
         loop {
             let largest = page.kvs.iter().map(Message::encoded_len).max().unwrap_or(1) + self.new_prefix.len();
             for batch in page.kvs.chunks((BATCH_BYTES / largest).max(1)) {
@@ -141,7 +141,7 @@ impl Mirror {
         let ttls: HashMap<_, _> = files.into_iter().filter_map(|file| Some((file.key, file.expires_millis?))).collect();
         let pairs = events.iter().filter_map(|event| Some((event.r#type(), event.kv.as_ref()?)));
         let writes = pairs.map(|(kind, pair)| self.copy_of(kind, pair, ttls.get(&pair.key).copied())).collect();
-        self.write(writes, directories.iter().filter_map(|entry| self.renamed_entry(entry.clone())).collect()).await?;
+        self.write(writes, directories.iter().filter_map(|entry| self.renamed_entry(entry)).collect()).await?;
         // If a refresh comes too late, the destination has deleted the directory's contents.
         for directory in directories.iter().filter(|directory| directory.key.starts_with(&self.prefix)) {
             if directory.replaced_millis.is_some_and(tree::has_passed) && !directory.expires_millis.is_some_and(tree::has_passed)
@@ -157,7 +157,7 @@ impl Mirror {
     }
 
     /// Returns the entry for the destination, unless it lies above the prefix or its new name is no path.
-    fn renamed_entry(&self, entry: TreeEntry) -> Option<TreeEntry> {
+    fn renamed_entry(&self, entry: &TreeEntry) -> Option<TreeEntry> {
         let is_usable =
             |key: &Bytes| quorate_core::is_entry_key(key) && tree::is_directory(key) == tree::is_directory(&entry.key);
         let key = self.renamed(&entry.key).filter(is_usable);
@@ -173,7 +173,7 @@ impl Mirror {
             EventType::Put => Operation::RequestPut(PutRequest { key, value: pair.value.clone(), ..PutRequest::default() }),
             EventType::Delete => Operation::RequestDeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }),
         };
-        Write { operation, ttl: tree::file_entry(&pair.key, ttl).and_then(|entry| self.renamed_entry(entry)) }
+        Write { operation, ttl: tree::file_entry(&pair.key, ttl).and_then(|entry| self.renamed_entry(&entry)) }
     }
 
     /// Writes keys and then directories. The last keys share a transaction with the first directories.

@@ -86,7 +86,7 @@ async fn expired_nodes_do_not_come_back_and_copies_expire() {
     for path in files {
         for flag in ["keep", "permanent"] {
             run(&cluster, &format!("import {path} --expiring={flag}")).await.unwrap();
-            assert_eq!(Vec::from_iter(client.nodes("").await.into_keys()), ["/a", "/a/kept"]);
+            assert_eq!(client.nodes("").await.into_keys().collect::<Vec<_>>(), ["/a", "/a/kept"]);
         }
     }
 
@@ -139,7 +139,7 @@ async fn more_directories_and_ttls_than_one_response_are_copied() {
         writeln!(lines, r#"{{"directory":"/a/{n}{name}/"}}"#).unwrap();
     }
     for n in 100..300 {
-        writeln!(lines, r#"{{"key":"/a/{n}{name}/k","value":"","expires_millis":9999999999{n}}}"#).unwrap();
+        writeln!(lines, r#"{{"expires_millis":9999999999{n},"key":"/a/{n}{name}/k","value":""}}"#).unwrap();
     }
     run(&cluster, &format!("import {}", file(&cluster, &lines))).await.unwrap();
     run(&cluster, "mv -r /a /b").await.unwrap();
