@@ -29,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "src/core/",
         &[
             "limits",
+            "etcd_releases",
             "http_limits",
             "message_json",
             "clock",

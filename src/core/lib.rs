@@ -9,6 +9,7 @@
 //! | [`offline`] | backups, recovery and defragmentation while no server runs |
 //! | [`security`] | TLS for clients and proxies, and the settings for users |
 //! | [`clock`], [`limits`], [`message_json`] | the time, the limits and versions, messages as JSON |
+//! | [`etcd_releases`] | the releases of etcd beside which a member can run |
 //! | [`http_limits`], [`client_port`] | the settings of all HTTP connections, and what the gRPC proxy shares with a member |
 //! | [`openapi_document`] | the description of the JSON gateway |
 //! | [`parts`] | the inner parts of a member, only for the simulator and the disk tests |
@@ -36,6 +37,7 @@
 
 pub mod clock;
 pub mod config;
+pub mod etcd_releases;
 pub mod http_limits;
 pub mod limits;
 pub mod message_json;

@@ -2,7 +2,7 @@
 //!
 //! Each constant has its unit in the name. Assertions at the end check the relations between them.
 
-use std::{cmp::Ordering, time::Duration};
+use std::time::Duration;
 
 pub(crate) use quorate_state::lease::LEASE_TTL_SECS_MAX;
 
@@ -79,14 +79,8 @@ pub const SERVER_VERSION: &str = "3.7.5";
 /// state that the build knows. Members compare only that suffix and the first two numbers.
 pub const PEER_VERSION: &str = "3.7.5+3";
 pub(crate) use quorate_state::membership::CLUSTER_VERSION;
-/// The oldest etcd beside which Quorate can be a member. The newest is that of [`CLUSTER_VERSION`].
+/// The cluster version in etcd mode, if etcd had not decided one.
 pub const OLDEST_ETCD_VERSION: &str = "3.5.0";
-
-/// Whether Quorate can be a member beside etcd of this version. Only its first two numbers count.
-pub fn is_supported_etcd(version: &str) -> bool {
-    let is_at_least = |version, other| quorate_state::membership::compare_versions(version, other).is_some_and(Ordering::is_ge);
-    is_at_least(version, OLDEST_ETCD_VERSION) && is_at_least(CLUSTER_VERSION, version)
-}
 
 const _: () = assert!(quorate_state::membership::FORMAT == 3, "PEER_VERSION ends with the format");
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);

@@ -9,7 +9,7 @@
 //! | `backup` | Go for etcd; Node with npm for Azurite; SeaweedFS, rclone, age and the servers of Kubernetes, or micromamba to install them |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `costs` | x86-64, and Valgrind or micromamba to install it |
-//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
+//! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
 //! | `image` | root, `unshare` of util-linux, and curl |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |

@@ -183,8 +183,10 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
     if let Some((name, Err(error))) =
         answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("DataLoss")))
     {
-        return Verdict::ok(format!("{name}: {error}"))
-            .critical_if(true, "Its data is damaged. Run `quorate member repair NAME`.");
+        return Verdict::ok(format!("{name}: {error}")).critical_if(
+            true,
+            "Its data is damaged. Run `quorate member repair NAME`, or in etcd mode `quorate member replace`.",
+        );
     }
     if let Some((name, _)) = answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("future revision")))
     {
@@ -209,7 +211,8 @@ fn alarms(view: &View) -> Verdict {
     Verdict::ok(if each.is_empty() { "none".to_owned() } else { each.join(", ") })
         .critical_if(
             alarms.iter().any(|(kind, _)| kind == "CORRUPT"),
-            "Run `quorate member repair NAME`. With etcd, replace the member, then run `quorate alarm disarm`.",
+            "If a member waits for its repair, run `quorate member repair NAME`. Otherwise replace the member that differs, \
+             then run `quorate alarm disarm`.",
         )
         .critical_if(
             !alarms.is_empty(),

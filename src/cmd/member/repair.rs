@@ -20,7 +20,7 @@ const WAIT_MAX: Duration = Duration::from_secs(1800);
 
 /// Replace the data of a damaged member by that of the others
 ///
-/// The member keeps its id. Its process must run, and the other members must be a quorum.
+/// The member keeps its id. Its process must run, and the other members must be a quorum. In etcd mode, use `member replace`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
     /// Name of the member, or its id in hexadecimal

@@ -1,6 +1,9 @@
 //! `migrate export`.
 
-use std::{ffi::OsString, path::PathBuf};
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
 
 use crate::cmd::{
     snapshot::{NewMemberArgs, save},
@@ -78,7 +81,7 @@ impl Args {
         }
         let path = data_dir.display();
         note(format_args!("wrote {path}, for member {:x} of the etcd cluster {:x}", cluster.own, cluster.cluster_id));
-        Ok(())
+        note_size(&data_dir)
     }
 }
 
@@ -91,5 +94,12 @@ fn in_place(paths: &DataPaths) -> Result<(), CliError> {
             note(format_args!("{path} is a data directory of etcd again, for member {id:x}; the cluster version is {version}"));
         }
     }
+    note_size(&paths.data_dir)
+}
+
+/// Reports the size of etcd's database. Outside etcd mode, it can be a multiple of the space quota.
+fn note_size(data_dir: &Path) -> Result<(), CliError> {
+    let bytes = data_dir.join("member/snap/db").metadata()?.len();
+    note(format_args!("its database has {bytes} bytes; etcd accepts writes only if --quota-backend-bytes is above that"));
     Ok(())
 }

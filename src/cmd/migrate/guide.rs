@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::{Response, StatusCode};
-use quorate_core::limits::{OLDEST_ETCD_VERSION, SERVER_VERSION, is_supported_etcd};
+use quorate_core::etcd_releases::check_etcd_release;
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::{
@@ -91,10 +91,7 @@ async fn examine(context: &Context) -> Result<(View, Vec<Finding>), CliError> {
     }
     findings.push(member_lists(&context, &view).await?.of("members", None));
     for (member, status) in etcd_members(&view) {
-        let remedy = format!(
-            "Quorate can be a member beside etcd {OLDEST_ETCD_VERSION} to {SERVER_VERSION}. Upgrade etcd, or stop all members."
-        );
-        let version = Verdict::ok(status.program()).critical_if(!is_supported_etcd(&status.version), &remedy).warning_if(
+        let version = release(status).warning_if(
             is_ahead_of_cluster(&context, status).await?,
             "Finish the upgrade or downgrade of etcd first. Until then, some refused transactions make the members differ.",
         );
@@ -108,6 +105,15 @@ async fn examine(context: &Context) -> Result<(View, Vec<Finding>), CliError> {
 
 fn etcd_members(view: &View) -> impl Iterator<Item = (&MemberView, &MemberStatus)> {
     view.members.iter().filter_map(|member| Some((member, member.status().filter(|status| !status.is_quorate)?)))
+}
+
+/// Rates whether Quorate can be a member beside this etcd.
+fn release(status: &MemberStatus) -> Verdict {
+    match check_etcd_release(&status.version) {
+        Ok(()) => Verdict::ok(status.program()),
+        Err(refusal) => Verdict::ok(format!("{} {}", status.program(), refusal.problem()))
+            .critical_if(true, &format!("{}.", refusal.remedy())),
+    }
 }
 
 /// Rates whether a quorum remains while a voter is stopped.

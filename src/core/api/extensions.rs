@@ -75,11 +75,15 @@ impl ExtensionsService {
     /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
     async fn check_repair(&self, credentials: &RequestCredentials, member: u64) -> Result<Caller, Status> {
         let caller = credentials.require_root(&self.server).await?;
+        let damaged = self.server.state.members.read().get(member).cloned().ok_or(ApiError::MemberNotFound)?;
         if self.server.state.is_etcd_mode() {
-            return Err(ApiError::EtcdMode.into());
+            return Err(Status::failed_precondition(format!(
+                "quorate: in etcd mode a damaged member must be replaced: `quorate member replace {member:x} {} --peer-urls={}`",
+                damaged.name,
+                damaged.peer_urls.join(",")
+            )));
         }
         check_upgraded(&self.server)?;
-        self.server.state.members.read().get(member).ok_or(ApiError::MemberNotFound)?;
         if has_quorum_without(&self.server, member) { Ok(caller) } else { Err(ApiError::TooManyDamaged.into()) }
     }
 }

@@ -5,6 +5,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 
 use super::{dial::causes, etcd::client::HttpPeer};
+use crate::etcd_releases::{UnsupportedEtcd, check_etcd_release};
 use crate::http_limits::{self, Windows};
 use crate::security::tls::{ClientTls, connect::Connector};
 
@@ -51,14 +52,14 @@ async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, S
     answer.map(tonic::Response::into_inner).map_err(|status| causes(&status))
 }
 
-/// Returns the version of the etcd that answers at `url` within `limit`, if Quorate cannot be a member beside it.
+/// Returns why Quorate cannot be a member beside the etcd at `url`, if one answers within `limit`.
 pub(crate) async fn unsupported_etcd(
     url: &str,
     limit: Duration,
     tls: Option<&Arc<ClientTls>>,
     source: Option<IpAddr>,
-) -> Option<String> {
+) -> Option<UnsupportedEtcd> {
     let client = HttpPeer::new(Connector::new(url, tls).ok()?.with_source(source));
     let versions = tokio::time::timeout(limit, client.etcd_versions()).await.ok()?.ok()??;
-    (!crate::limits::is_supported_etcd(&versions.server)).then_some(versions.server)
+    check_etcd_release(&versions.server).err()
 }

@@ -145,8 +145,8 @@ pub enum LogFault {
 }
 
 /// What an operator can do about an unusable log.
-const REMEDY: &str = "restore this member's data directory from a backup, or remove the member and add it again, \
-                      or save its data with `quorate recover salvage`";
+const REMEDY: &str = "remove this member and add it again (`quorate member replace`); if no other member has the data, \
+                      restore a backup, or save the data with `quorate recover salvage`";
 
 /// Stores the Raft log. Reads and writes may come from different threads; writes come from one
 /// thread at a time.

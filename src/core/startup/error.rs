@@ -5,12 +5,17 @@ use thiserror::Error;
 use super::discovery::DiscoveryError;
 use crate::{
     config::BootstrapError,
+    etcd_releases::UnsupportedEtcd,
     listener::traces::TracesError,
     offline::{backup::BackupError, recovery::RecoveryError},
     security::{tls::TlsError, users::AuthSetupError},
 };
 use quorate_raft::LogFault;
 use quorate_storage::{backend::BackendError, data_dir::DataDirError};
+
+/// The remedy for a damaged member that the other members cannot help.
+const WITHOUT_QUORUM: &str = "If the other members are too few for a quorum, make a new cluster from one of them with `quorate recover`, or if it runs \
+     etcd with --force-new-cluster";
 
 /// Why a server did not start, or stopped without being told to. Each text is one line.
 #[derive(Debug, Error)]
@@ -43,11 +48,8 @@ pub enum ServeError {
     /// The files of etcd cannot be converted.
     #[error(transparent)]
     Conversion(#[from] BackupError),
-    #[error(
-        "the member at {url} runs etcd {version}, but quorate can be a member only beside etcd 3.5 to 3.7; upgrade the cluster, or stop \
-         all members and then start quorate on each of them. Nothing was changed, so etcd can be started here again"
-    )]
-    UnsupportedEtcd { url: String, version: String },
+    #[error("quorate cannot be a member beside {url}: {refusal}. Nothing was changed, so etcd can be started here again")]
+    UnsupportedEtcd { url: String, refusal: UnsupportedEtcd },
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -67,9 +69,17 @@ pub enum ServeError {
     #[error("{0}")]
     Damaged(String),
     #[error(
-        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. The damage: {reason}"
+        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. \
+         {WITHOUT_QUORUM}. The damage: {reason}"
     )]
     NotRepaired { reason: String, failure: String },
+    #[error(
+        "this member is damaged, and in etcd mode it must be replaced: run `quorate member replace {id:x} {name} --peer-urls={}` with \
+         the endpoint of another member. While that waits, move this member's data directory and --wal-dir away, and start Quorate or \
+         etcd with the printed settings. {WITHOUT_QUORUM}. The damage: {reason}",
+        .peer_urls.join(",")
+    )]
+    DamagedInEtcdMode { id: u64, name: String, peer_urls: Vec<String>, reason: String },
     /// A thread reported a fault.
     #[error("this member cannot continue: {0}")]
     Fault(String),

@@ -6,6 +6,9 @@
 //! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a crash
 //!    before that, it repeats from step 2.
 //!
+//! In etcd mode there is no repair: the log must not have these alarms, and etcd sends no snapshot on
+//! request. The member exits in step 2, and the operator replaces it.
+//!
 //! The member forgets its votes and the entries that it has confirmed. That is safe, because the
 //! snapshot contains an entry that a quorum has committed *after the member stopped*:
 //!
@@ -41,7 +44,8 @@ const FAILING_MAX: Duration = Duration::from_secs(15);
 pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
     let reason = error.to_string();
     let is_damage = reason.contains(DAMAGE_REMEDY) || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
-    if !is_damage || matches!(error, ServeError::NotRepaired { .. }) || LastRun::read(&config.data_dir).peers.is_empty() {
+    let is_marked = matches!(error, ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. });
+    if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
     }
     match notes::mark_damaged(&config.data_dir, &reason) {
@@ -59,15 +63,23 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
+    let LastRun { peers, is_etcd_mode, .. } = LastRun::read(&config.data_dir);
+    if is_etcd_mode {
+        return Err(ServeError::DamagedInEtcdMode {
+            id: identity.member_id,
+            name: config.name.clone(),
+            peer_urls: config.initial_advertise_peer_urls.clone(),
+            reason,
+        });
+    }
     let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
     let directories = open_directories(&dir, ids.member_id, None)?.announced();
     tracing::error!(
         reason,
-        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`, in etcd mode after `quorate migrate finish`",
+        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`",
         ids.member_id
     );
 
-    let peers = LastRun::read(&config.data_dir).peers;
     let mut repair = Repair { dir, own: ids.member_id, is_allowed: config.auto_repair };
     let (mut answered, mut failure) = (now(), "no other member is known".to_owned());
     while now() - answered < FAILING_MAX {

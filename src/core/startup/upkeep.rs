@@ -103,7 +103,11 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
 
 fn last_run(server: &ServerHandle) -> LastRun {
     let others = server.members().into_iter().filter(|member| member.id != server.identity.member_id);
-    LastRun { peers: others.map(|member| (member.id, member.peer_urls)).collect(), quota_bytes: server.limits.quota_bytes }
+    LastRun {
+        peers: others.map(|member| (member.id, member.peer_urls)).collect(),
+        quota_bytes: server.limits.quota_bytes,
+        is_etcd_mode: server.state.is_etcd_mode(),
+    }
 }
 
 async fn save(data_dir: PathBuf, server: &ServerHandle) {

@@ -62,7 +62,8 @@ const LAYOUT: u32 = 6;
 type Result<T> = std::result::Result<T, DataDirError>;
 
 /// What an operator can do about a lost or damaged file.
-const FILE_REMEDY: &str = "restore it, or this member from another one, or save its data with `quorate recover salvage`";
+const FILE_REMEDY: &str = "if it was moved, put it back. Otherwise replace this member (`quorate member replace`), or if no \
+                           other member has the data, restore a backup or save the data with `quorate recover salvage`";
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -106,8 +107,7 @@ pub enum DataDirError {
     /// The log is empty although the state has applied entries, so the log was moved or lost.
     #[error(
         "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. \
-         Set --wal-dir to its directory, put it back, restore this member from another one, or save its data with \
-         `quorate recover salvage`"
+         Set --wal-dir to its directory (--from-wal-dir for `recover apply`); {FILE_REMEDY}"
     )]
     LogLost { log: String, data_dir: String },
     #[error(
@@ -116,8 +116,8 @@ pub enum DataDirError {
     )]
     Unfinished { path: String },
     #[error(
-        "data directory {path} is marked as damaged; if no other copy is left, save its data with `quorate recover salvage`. \
-         The damage: {reason}"
+        "data directory {path} is marked as damaged; use another member. If no other copy is left, save its data with \
+         `quorate recover salvage`. The damage: {reason}"
     )]
     MarkedDamaged { path: String, reason: String },
     #[error("{path} is not empty; choose an empty or new directory")]

@@ -46,7 +46,7 @@ pub enum EtcdLogError {
     #[error("write-ahead log {path} lacks the entries between {applied} and {found}")]
     Gap { path: String, found: u64, applied: u64 },
     #[error(
-        "write-ahead log {path} is damaged: it ends with entry {last}, but the member has had entry {applied}; use another member"
+        "write-ahead log {path} is damaged: it ends with entry {last}, but the member has had entry {applied}; replace this member, or import another one"
     )]
     TooShort { path: String, last: u64, applied: u64 },
 }

@@ -116,3 +116,14 @@ pub async fn write_randomly(clients: &mut Clients, seed: u64, steps: usize) {
 pub fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
+
+/// Returns sizes of values, for keys of 8 bytes. Each list is written in turn.
+///
+/// A record then takes about 58 bytes more than its value in a leaf of bbolt. A leaf takes two records, and
+/// further ones up to 3,670 bytes. Its first page has space for 4,080 bytes, and each further one for 4,096.
+pub fn value_sizes_around_pages() -> Vec<Vec<usize>> {
+    // Four or three records fill a leaf; two fill one, two, three or four pages.
+    let boundaries = [3670 / 4, 3670 / 3, 4080 / 2, 8176 / 2, 12_272 / 2, 16_368 / 2];
+    let around = boundaries.into_iter().flat_map(|record| [vec![record - 58 - 10], vec![record - 58 + 10]]);
+    around.chain([vec![100], vec![2100, 1800], vec![4100, 10], vec![500, 3600, 10, 10], vec![20_000]]).collect()
+}

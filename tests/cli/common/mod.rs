@@ -16,6 +16,7 @@
 //! | `http` | requests over HTTP/1.1 |
 //! | `installers` | checks of log lines and of the peer port |
 //! | `storage`, `migration` | data for the tests of these subjects |
+//! | `remedies` | follows the advice of errors |
 //! | `faults` | fault injection, load and checkers |
 //!
 //! `tests/external` uses these helpers too.
@@ -40,6 +41,7 @@ mod member;
 pub mod migration;
 mod ports;
 pub mod proxy;
+pub mod remedies;
 pub mod shell;
 pub mod storage;
 mod store_watch;

@@ -25,7 +25,7 @@ use crate::common::{
 const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
 
 /// Prepares a member on the directory of a killed etcd 3.7.1, whose revision is 98.
-fn on_etcds_files(flags: &[&str]) -> Cluster {
+pub(super) fn on_etcds_files(flags: &[&str]) -> Cluster {
     let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, flags);
     let files = [
         (&include_bytes!("../data/etcd/plain-killed-db.gz")[..], "member/snap/db"),
@@ -164,6 +164,9 @@ async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
         assert!(
             run(&cluster, &["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]).await.contains("SIGTERM")
         );
+        cluster.members[0].restart().await;
+        cluster.members[0].terminate().await;
+        quorate(&["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]);
     }
 }
 

@@ -9,6 +9,8 @@ mod data_dir;
 mod flags;
 mod live_migration;
 mod probes;
+mod remedies;
+mod way_back;
 
 use std::{
     sync::{

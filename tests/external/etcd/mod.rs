@@ -6,11 +6,14 @@ mod etcdctl;
 mod kubernetes;
 mod migration;
 mod mixed;
+mod old_releases;
 mod patroni;
+mod remedies;
 mod requests;
 mod runbooks;
 mod settings;
 mod ttls;
+mod way_back;
 
 use crate::{
     common::{Cluster, ServerCommand},

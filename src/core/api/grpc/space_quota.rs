@@ -19,6 +19,8 @@ pub(crate) const LEASE_COST_BYTES: usize = 64;
 pub(crate) const PUT_COST_BYTES: usize = 256;
 /// Bytes on disk for each byte of new data: the log has it too, and pages are not full.
 const DISK_BYTES_PER_BYTE: u64 = 3;
+/// The most bytes of the space quota that a byte in memory takes after its flush. Pages may be one third full.
+const QUOTA_BYTES_PER_BYTE: u64 = 3;
 
 /// Checks that there is space for `cost` bytes. If the space quota is full, it raises the NOSPACE
 /// alarm for this member.
@@ -56,7 +58,7 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
         Space::QuotaFull
     } else if cost >= of_disk {
         Space::DiskFull
-    } else if cost + in_memory >= of_quota.min(of_disk) {
+    } else if cost + in_memory * QUOTA_BYTES_PER_BYTE >= of_quota || cost + in_memory >= of_disk {
         Space::UnknownUntilFlush
     } else {
         Space::Enough

@@ -20,15 +20,19 @@ pub enum BackupError {
     )]
     NoDigest { path: String },
     #[error(
-        "{path} is not the data directory of an etcd member: it has no member/snap/db; put it back, or remove the member's log too"
+        "{path} is not the data directory of an etcd member: it has no member/snap/db; put it back. If it is lost, move the \
+         directory and its --wal-dir away, and replace the member (`quorate member replace`) or restore a backup"
     )]
     NoEtcdMember { path: String },
     #[error(
-        "{path} has no write-ahead log of etcd, but etcd's database has data; name the log's directory (--wal-dir), or use \
+        "{path} has no write-ahead log of etcd, but etcd's database has data; name the log's directory (--wal-dir, or \
+         --from-wal-dir for `migrate import`). If it is lost, replace the member (`quorate member replace`), or make a new cluster with \
          `quorate snapshot restore --skip-hash-check` on member/snap/db"
     )]
     NoEtcdLog { path: String },
-    #[error("the database in {path} ends with entry {applied}, but its log continues after {snapshot}; use another member")]
+    #[error(
+        "the database in {path} ends with entry {applied}, but its log continues after {snapshot}; replace this member, or import another one"
+    )]
     OlderThanLog { path: String, applied: u64, snapshot: u64 },
     #[error(
         "{path} is not in etcd mode, or is leaving it, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \

@@ -25,7 +25,7 @@ use super::{
     codec::{RaftMessage, StreamDecoder, StreamKind},
 };
 use crate::{
-    limits::is_supported_etcd,
+    etcd_releases::check_etcd_release,
     peer::{
         connectivity::Side,
         dial::{DialError, causes},
@@ -88,8 +88,8 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
         };
         let client = HttpPeer::new(connector);
         last = match timeout(dialer.attempt_timeout, client.etcd_versions()).await {
-            Ok(Ok(Some(versions))) if !is_supported_etcd(&versions.server) => {
-                DialError::Refused { url, reason: format!("it runs etcd {}, but only 3.5 to 3.7 are supported", versions.server) }
+            Ok(Ok(Some(versions))) if let Err(refusal) = check_etcd_release(&versions.server) => {
+                DialError::Refused { url, reason: refusal.to_string() }
             }
             Ok(Ok(versions)) => {
                 let client = versions.as_ref().map(|_| client);

@@ -25,6 +25,7 @@ use super::{
 };
 use crate::{
     clock,
+    etcd_releases::check_etcd_release,
     peer::{
         calls::HashScope,
         inbound::{EtcdMode, Inbound},
@@ -112,6 +113,9 @@ impl EtcdService {
         if self.inbound.is_removed(from) {
             return Err((if_removed, "the member has been permanently removed from the cluster".into()));
         }
+        // etcd sends its messages also to a member that refuses to dial it.
+        let version = head.headers.get("x-server-version").and_then(|version| version.to_str().ok()).unwrap_or_default();
+        check_etcd_release(version).map_err(|refusal| (StatusCode::PRECONDITION_FAILED, refusal.to_string()))?;
         if let Some(outbox) = &self.outbox {
             // This member may not have applied yet that the sender was added.
             if let Some(urls) = head.headers.get("x-peerurls").and_then(|urls| urls.to_str().ok()) {

@@ -58,7 +58,7 @@ impl Scrubber {
             if self.exclude_this_member() {
                 return Err(format!("{fault}; or {DAMAGE_REMEDY}"));
             }
-            tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it, but may not start again; save a snapshot");
+            tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it or the cluster is in etcd mode, but may not start again; save a snapshot");
         }
         match self.check_state() {
             Ok(()) => self.server.metrics.scrub_passes.inc(),

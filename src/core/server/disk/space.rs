@@ -36,8 +36,12 @@ pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
 /// Returns the bytes in use that do not count for the space quota.
 ///
 /// A compaction keeps the deletes of its revision until the next one, which needs a new revision. If
-/// they counted, a store in which everything was deleted could stay full for ever.
+/// they counted, a store in which everything was deleted could stay full for ever. In etcd mode they
+/// count, because etcd counts them.
 pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
+    if server.state.is_etcd_mode() {
+        return Ok(0);
+    }
     let store = server.state.store.clone();
     // The task is cancelled only when the member stops.
     let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(KeptDeletes::default()))?;

@@ -65,8 +65,8 @@ pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) ->
         urls.iter().map(|url| peer::unsupported_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address)),
     )
     .await;
-    let etcd = urls.iter().zip(answers).find_map(|(url, version)| Some((url.clone(), version?)));
-    etcd.map_or(Ok(()), |(url, version)| Err(ServeError::UnsupportedEtcd { url, version }))
+    let etcd = urls.iter().zip(answers).find_map(|(url, refusal)| Some((url.clone(), refusal?)));
+    etcd.map_or(Ok(()), |(url, refusal)| Err(ServeError::UnsupportedEtcd { url, refusal }))
 }
 
 /// Refuses to start a cluster with one member while the members of an earlier one call it.

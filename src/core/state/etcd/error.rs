@@ -21,7 +21,7 @@ pub enum EtcdFileError {
          need, and delete all v2 keys and users. If they are gone already, also give it --snapshot-count=1"
     )]
     V2Keys(String),
-    #[error("its v2 store, which lists the members, is missing or damaged; use another member")]
+    #[error("its v2 store, which lists the members, is missing or damaged; replace this member, or import another one")]
     V2Store,
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]
     OtherHash { found: u32, expected: u32 },

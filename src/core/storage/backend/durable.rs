@@ -26,7 +26,8 @@ pub trait Durable: Send + Sync + 'static {
         u64::MAX
     }
     /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
-    /// bytes, and changes no row. Returns whether there may be more to do.
+    /// bytes, and changes no row. In etcd mode it first counts the remaining records for [`Sizes::charged`].
+    /// Returns whether there may be more to do.
     fn pack(&self, _bytes: usize) -> Result<bool> {
         Ok(false)
     }

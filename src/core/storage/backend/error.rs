@@ -2,8 +2,8 @@
 
 /// Ends the text of each error that means damaged data. Faults pass between threads as text, and
 /// this marks those that a repair can cure.
-pub const DAMAGE_REMEDY: &str =
-    "restore this member from a snapshot or another member, or save its data with `quorate recover salvage`";
+pub const DAMAGE_REMEDY: &str = "replace this member (`quorate member replace`); if no other member has the data, restore a \
+                                 backup, or save the data with `quorate recover salvage`";
 
 /// A failure of the disk, or damaged data. The member stops.
 #[derive(Debug, thiserror::Error)]

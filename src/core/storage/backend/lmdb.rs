@@ -11,6 +11,7 @@
 
 mod environment;
 mod estimate;
+mod etcd_pages;
 mod etcd_size;
 mod mapped_pages;
 mod packing;
@@ -31,6 +32,7 @@ use rustix::process::{Resource, getrlimit};
 
 use self::{
     environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
+    etcd_pages::EtcdPages,
     mapped_pages::MappedPages,
     packing::Packing,
     read::LmdbRead,
@@ -65,6 +67,7 @@ pub struct Lmdb {
     environment: Environment,
     packing: Mutex<Packing>,
     mapped: Mutex<MappedPages>,
+    etcd_pages: Mutex<EtcdPages>,
 }
 
 impl Lmdb {
@@ -118,7 +121,7 @@ impl Lmdb {
         let file =
             OpenFile { trees, second_records, etcd_size, page_bytes, dictionaries: Dictionaries::default(), place, handle };
         let environment = Environment { readers: Arc::new(Readers::new(&env)), file: Arc::new(file), writeback: None, env };
-        Ok(Self { environment, packing: Mutex::default(), mapped: Mutex::default() })
+        Ok(Self { environment, packing: Mutex::default(), mapped: Mutex::default(), etcd_pages: Mutex::default() })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -261,15 +264,22 @@ impl Durable for Lmdb {
     }
 
     fn pack(&self, bytes: usize) -> Result<bool> {
-        self.packing.lock().step(&self.environment, bytes)
+        let has_counted = self.etcd_pages.lock().recount_step(&*self.read()?)?;
+        Ok(has_counted || self.packing.lock().step(&self.environment, bytes)?)
     }
 
     fn sizes(&self) -> Result<Sizes> {
         let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
-        let txn = self.environment.env.read_txn().map_err(fault(&self.environment.file.place, "size"))?;
-        let in_etcd = self.environment.file.size_in_etcd(&txn)?.unwrap_or(in_use);
-        drop(txn);
-        let charged = if self.read()?.get(Table::Meta, meta::ETCD_MODE)?.is_some() { in_etcd } else { in_etcd.min(in_use) };
+        let file = &self.environment.file;
+        // The lock comes first, so that no count goes back to an older commit.
+        let mut etcd_pages = self.etcd_pages.lock();
+        let disk = LmdbRead::begin(&self.environment)?;
+        let charged = if disk.get(Table::Meta, meta::ETCD_MODE)?.is_some() {
+            file.size_in_etcd(disk.txn(), etcd_pages.bytes(&disk)?)?
+        } else {
+            *etcd_pages = EtcdPages::default();
+            file.least_size_in_etcd(disk.txn())?.map_or(in_use, |in_etcd| in_etcd.min(in_use))
+        };
         Ok(Sizes { allocated: allocated(&self.environment.env), in_use, charged })
     }
 

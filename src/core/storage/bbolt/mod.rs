@@ -11,6 +11,7 @@
 //!
 //! - [`layout`] has the bytes of pages
 //! - [`reader`] reads a file, and reports damage with its place
+//! - [`size`] divides rows into leaves as etcd does
 //! - [`writer`] writes a file as a stream
 //! - [`digest`] is the SHA-256 that follows a backup's last page
 //!
@@ -21,6 +22,7 @@ pub mod digest;
 mod error;
 mod layout;
 mod reader;
+mod size;
 mod writer;
 
 #[cfg(test)]
@@ -28,4 +30,5 @@ mod tests;
 
 pub use error::{BboltError, Result};
 pub use reader::{Cursor, Database, ReadAt};
+pub(crate) use size::BucketSize;
 pub use writer::{Buckets, measure, write};

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io};
 
 use super::{
-    BboltError, Database, Result,
+    BboltError, BucketSize, Database, Result,
     digest::{DigestWriter, verify},
     layout::{BRANCH, Meta, PAGE_BYTES, PageHeader},
     measure, write,
@@ -63,16 +63,38 @@ fn written_files_read_back() {
     }
 }
 
-/// Each leaf has one row here, so that few rows give a tree of several levels.
+/// Each leaf has two rows here, so that few rows give a tree of several levels.
 #[test]
 fn branch_pages_have_several_children() {
     for count in [1, 2, 49, 50, 51, 99, 100, 101, 149, 150, 151, 2500, 4999, 5000, 5001] {
-        let contents = of(&[("key", rows(count, 2100, 100))]);
+        let contents = of(&[("key", rows(2 * count, 1200, 100))]);
         let file = written(&contents);
         assert!(read(&file).unwrap() == contents, "{count} leaves");
         for (id, page) in file.chunks_exact(PAGE_BYTES).enumerate() {
             let header = PageHeader::decode(page);
             assert!((header.id, header.flags) != (id as u64, BRANCH) || header.count > 1, "page {id} of {count} leaves");
+        }
+    }
+}
+
+#[test]
+fn size_of_a_bucket_is_known_for_rows_of_any_length() {
+    let value = vec![0; 13_000];
+    for length in (0..value.len()).step_by(7) {
+        for count in [1, 3, 250_u32] {
+            let mut size = BucketSize::default();
+            let fill = |file: &mut dyn super::Buckets| {
+                file.bucket(b"key")?;
+                (0..count).try_for_each(|number| {
+                    // Every fifth row is short.
+                    let value = &value[..if number % 5 == 4 { length / 9 } else { length }];
+                    size.add(size_of::<u32>() + value.len());
+                    file.row(&number.to_be_bytes(), value)
+                })
+            };
+            // The file also has two meta pages and the root.
+            let written = measure::<io::Error>(fill).unwrap() - 3 * PAGE_BYTES as u64;
+            assert!((written..=written + 2 * PAGE_BYTES as u64).contains(&size.bytes()), "{count} rows of {length} bytes");
         }
     }
 }

@@ -11,11 +11,11 @@
 
 use std::io::{self, Write};
 
-use super::layout::{BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES, PageHeader};
+use super::{
+    layout::{BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES, PageHeader},
+    size::{CHILDREN, LeafSize},
+};
 
-/// The number of children of a branch page. The last page of a level takes the rest, up to twice as
-/// many, so that no page is underfilled. With revisions as keys they fit in 4 KiB.
-const CHILDREN: usize = 50;
 /// Pages before the first bucket.
 const META_PAGES: u64 = 2;
 
@@ -88,7 +88,7 @@ impl<'a> FileWriter<'a> {
     /// Writes the root page. Returns the number of pages.
     fn finish(mut self) -> io::Result<u64> {
         self.close_bucket()?;
-        if self.root.bytes > PAGE_BYTES {
+        if self.root.size.bytes() > PAGE_BYTES {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "the names of the buckets do not fit one page"));
         }
         self.root.write(&mut self.pages)?;
@@ -147,7 +147,7 @@ impl Tree {
     }
 
     fn row(&mut self, key: &[u8], value: &[u8], pages: &mut Pages<'_>) -> io::Result<()> {
-        if self.leaf.count > 0 && self.leaf.bytes + ELEMENT_BYTES + key.len() + value.len() > PAGE_BYTES {
+        if self.leaf.size.is_full_for(key.len() + value.len()) {
             self.close_leaf(pages)?;
         }
         self.leaf.push(key, value, pages.out.is_some())
@@ -199,9 +199,7 @@ impl Tree {
 struct Leaf {
     /// Flags of all elements.
     flags: u32,
-    count: usize,
-    /// Size with header and elements.
-    bytes: usize,
+    size: LeafSize,
     /// Key and value size of each row. Empty while pages are only counted.
     sizes: Vec<(u32, u32)>,
     /// Keys and values. Empty while pages are only counted.
@@ -213,7 +211,7 @@ struct Leaf {
 impl Leaf {
     fn new(flags: u32) -> Self {
         let (sizes, data, first_key, last_key) = Default::default();
-        Self { flags, count: 0, bytes: HEADER_BYTES, sizes, data, first_key, last_key }
+        Self { flags, size: LeafSize::default(), sizes, data, first_key, last_key }
     }
 
     fn push(&mut self, key: &[u8], value: &[u8], keep: bool) -> io::Result<()> {
@@ -222,11 +220,10 @@ impl Leaf {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
         key.clone_into(&mut self.last_key);
-        if self.count == 0 {
+        if self.size.rows == 0 {
             key.clone_into(&mut self.first_key);
         }
-        self.count += 1;
-        self.bytes += ELEMENT_BYTES + key.len() + value.len();
+        self.size.add(key.len() + value.len());
         if keep {
             self.sizes.push((key.len() as u32, value.len() as u32));
             self.data.extend_from_slice(key);
@@ -244,12 +241,12 @@ impl Leaf {
             }
             position += (key + value) as usize;
         }
-        pages.write(LEAF, self.count, self.bytes, &[&elements, &self.data])
+        pages.write(LEAF, self.size.rows, self.size.bytes(), &[&elements, &self.data])
     }
 
     /// Begins the next page. Its keys must be above those of this page.
     fn clear(&mut self) {
-        (self.count, self.bytes) = (0, HEADER_BYTES);
+        self.size = LeafSize::default();
         self.sizes.clear();
         self.data.clear();
     }

@@ -11,12 +11,13 @@ use super::{
     paths::{DAMAGED, LAST_RUN, home},
 };
 
-/// The peers of the last run, for a repair when the state is unreadable, and its space quota.
+/// What a start must know about the last run, even if the state is unreadable.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRun {
     /// Ids and peer URLs of the other members.
     pub peers: Vec<(u64, Vec<String>)>,
     pub quota_bytes: i64,
+    pub is_etcd_mode: bool,
 }
 
 impl LastRun {

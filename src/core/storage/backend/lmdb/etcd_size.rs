@@ -4,7 +4,7 @@
 //! must fit into the same quota here. So each commit updates the sum of [`etcd_record_bytes`].
 //!
 //! The sum has its own tree. It is no table, so snapshots do not carry it: each file counts the
-//! records that it gets.
+//! records that it gets. It is a lower limit. Etcd mode needs the exact size: see `etcd_pages.rs`.
 
 use heed::{RoTxn, RwTxn};
 
@@ -22,6 +22,10 @@ const ELEMENT_BYTES: u64 = 16;
 const SMALL_ELEMENT_BYTES: u64 = 400;
 /// The smallest lease in etcd's file: the header, the id as the key, and the id and TTL as the value.
 const LEASE_BYTES: u64 = ELEMENT_BYTES + 8 + 4;
+/// A lease with a random id and a checkpoint, in pages that are filled to nine tenths.
+const FULL_LEASE_BYTES: u64 = (ELEMENT_BYTES + 8 + 18) * 10 / 9;
+/// The smallest file that we write for etcd: two meta pages, the root, and a page for each of ten buckets.
+const EMPTY_FILE_BYTES: u64 = 13 * 4096;
 
 /// Estimates the space of a record in etcd's file, rather too low than too high. `stored` may be compressed.
 ///
@@ -66,19 +70,30 @@ impl OpenFile {
         Ok(bytes)
     }
 
-    /// Returns the size of the records and leases in etcd, plus our pages of the other tables.
-    pub(super) fn size_in_etcd(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
-        let Some(mut bytes) = self.etcd_size(txn)? else { return Ok(None) };
+    /// Returns the least size that the data has in etcd.
+    pub(super) fn least_size_in_etcd(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
+        let Some(records) = self.etcd_size(txn)? else { return Ok(None) };
+        Ok(Some(records + self.size_besides_records(txn, LEASE_BYTES)?))
+    }
+
+    /// Returns the size of etcd's file, if its records take this many bytes.
+    pub(super) fn size_in_etcd(&self, txn: &RoTxn<'_>, records: u64) -> Result<u64> {
+        Ok(EMPTY_FILE_BYTES + records + self.size_besides_records(txn, FULL_LEASE_BYTES)?)
+    }
+
+    /// Returns `lease_bytes` for each lease, plus our pages of the other tables that etcd stores.
+    fn size_besides_records(&self, txn: &RoTxn<'_>, lease_bytes: u64) -> Result<u64> {
+        let mut bytes = 0;
         for (table, tree) in Table::ALL.into_iter().filter_map(|table| Some((table, self.trees[table as usize]?))) {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
             bytes += match table {
-                // The records are counted above. etcd has the rest in memory, or not at all.
+                // Except for the records, etcd has these in memory, or not at all.
                 Table::Record | Table::Node | Table::Index | Table::Long | Table::Attach | Table::Dictionary | Table::Token => 0,
-                Table::Lease => size.entries as u64 * LEASE_BYTES,
+                Table::Lease => size.entries as u64 * lease_bytes,
                 _ => ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64,
             };
         }
-        Ok(Some(bytes))
+        Ok(bytes)
     }
 }
 
