@@ -84,7 +84,7 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
     let problem = view.problem(member)?;
     let verdict = if member.is_learner && !member.is_started() {
         Verdict::ok("this learner has not joined yet").note_if(true, "Start it, and wait until it has caught up.")
-    } else if member.is_learner && problem.ends_with("rpc not supported for learner") {
+    } else if member.is_learner && member.refuses_login_as_learner() {
         Verdict::unknown("a learner accepts no login", "Run again after its promotion.")
     } else if member.status().is_some() {
         Verdict::ok(problem)

@@ -239,9 +239,12 @@ fn next_step_to_vote(view: &View, member: &MemberView, votes: bool) -> Step {
     if view.leader().is_none() {
         return Step::AwaitLeader;
     }
-    let Some(lag) = view.lag(member).filter(|_| view.is_healthy(member)) else { return Step::AwaitAnswer(member.id) };
-    if lag > CATCH_UP_LAG_MAX {
-        return Step::AwaitCatchUp { id: member.id, lag };
+    // With users, the learner's lag is unknown. The leader refuses its promotion until it has caught up.
+    if !member.refuses_login_as_learner() {
+        let Some(lag) = view.lag(member).filter(|_| view.is_healthy(member)) else { return Step::AwaitAnswer(member.id) };
+        if lag > CATCH_UP_LAG_MAX {
+            return Step::AwaitCatchUp { id: member.id, lag };
+        }
     }
     match votes {
         false => Step::Done,

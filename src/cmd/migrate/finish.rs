@@ -64,7 +64,7 @@ async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>,
     let describe = |member: &MemberView| match &member.answer {
         Answer::Status(status) if status.is_quorate => None,
         Answer::Status(_) => Some(format!("{} still runs etcd", member.title())),
-        Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner") => None,
+        Answer::Unreachable(_) if member.refuses_login_as_learner() => None,
         Answer::Unreachable(_) => Some(format!("{} cannot be reached", member.title())),
     };
     let others: Vec<_> = view.members.iter().filter_map(describe).collect();

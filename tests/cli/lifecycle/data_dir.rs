@@ -24,7 +24,7 @@ use crate::common::{
 
 const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
 
-/// Prepares a member on the directory of a killed etcd 3.7.1, whose revision is 98.
+/// Prepares a member on the directory of a killed etcd 3.7.1, whose revision is 99.
 pub(super) fn on_etcds_files(flags: &[&str]) -> Cluster {
     let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, flags);
     let files = [

@@ -17,7 +17,7 @@ const VALUE: &str = "the-right-value";
 const WRONG_VALUE: &str = "the-wrong-value";
 const DATABASE: &str = "member/snap/db";
 /// The revision of the member of [`on_etcds_files`].
-const ETCDS_REVISION: i64 = 98;
+const ETCDS_REVISION: i64 = 99;
 
 /// Writes [`VALUE`], and waits until all members have it. Returns their ids.
 async fn write_value(cluster: &Cluster) -> Vec<u64> {
@@ -168,6 +168,23 @@ async fn member_that_waits_for_its_repair_can_be_replaced_instead() {
     replace(&mut cluster, 2, &command).await;
     assert_serves_value(&cluster.members[2]).await;
     step(&cluster, &["endpoint", "health"]).await;
+}
+
+/// Regression: a learner accepts no login, so the command waited for its status until the timeout.
+#[tokio::test]
+async fn member_is_replaced_in_a_cluster_with_users() {
+    let mut cluster = Cluster::start(3, &["--bcrypt-cost=4"]).await;
+    let ids = write_value(&cluster).await;
+    auth::enable(&mut cluster.clients().await, &[]).await;
+    cluster.members[2].terminate().await;
+    let user = format!("--user=root:{}", auth::PASSWORD);
+    let mut command = replacement(&cluster.members[2], ids[2]);
+    command.push(user.clone());
+    replace(&mut cluster, 2, &command).await;
+    // The new member is needed for the quorum.
+    cluster.members[0].terminate().await;
+    let read = ["get", "k", "--print-value-only", &user];
+    wait_until("it serves", async || attempt(&cluster, &read).await == (0, format!("{VALUE}\n"))).await;
 }
 
 #[tokio::test]

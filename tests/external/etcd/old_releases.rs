@@ -111,9 +111,10 @@ async fn old_members_that_start_later_are_not_followed() {
     members[0].set_command(ServerCommand::under_test());
     members[0].start();
     wait_until("it is converted", async || members[0].log_text().contains("opened data directory")).await;
-    start(&mut members[1..], &old).await;
+    // etcd reports a refused connection only at this level.
+    start(&mut members[1..], &old.and(&["--log-level=debug"])).await;
     put(&mut Clients::to(&members[1].endpoint()).await, "k", "beside-an-old-etcd").await;
-    // Each side reports that the other is refused.
+    // The member refuses to dial etcd, and refuses the requests of etcd.
     for member in &members[..2] {
         wait_until("the advice is logged", async || member.log_text().contains(ADVICE)).await;
     }

@@ -128,18 +128,19 @@ async fn deleted_v2_keys_leave_the_raft_snapshot_with_the_advised_flag() {
     let etcd = etcd(ETCD_RELEASES[0]).await;
     let mut cluster = Cluster::start_with(&etcd.and(&["--enable-v2", "--snapshot-count=1"]), 1, &[]).await;
     let endpoint = cluster.members[0].endpoint();
-    let v2 = async |method: &str| {
-        let request = ::http::Request::builder().method(method).uri("/v2/keys/old?value=1").header("host", "localhost");
+    let v2 = async |method: &str, query: &str| {
+        let request = ::http::Request::builder().method(method).uri(format!("/v2/keys/old?{query}")).header("host", "localhost");
         assert!(http::send(&endpoint, request.body(String::new()).unwrap()).await.status().is_success());
     };
-    v2("PUT").await;
+    v2("PUT", "value=1").await;
     for key in ["a", "b", "c"] {
         put(&mut cluster.clients().await, key, "v").await;
     }
     refused_step(&cluster, &CHECK, "delete them, and restart etcd without --enable-v2").await;
     cluster.members[0].terminate().await;
     start(&mut cluster.members, &etcd.and(&["--enable-v2"])).await;
-    v2("DELETE").await;
+    // The log does not show whether a delete with a condition has succeeded.
+    v2("DELETE", "prevValue=1").await;
     refused_step(&cluster, &CHECK, "Restart etcd without --enable-v2").await;
     cluster.members[0].terminate().await;
     start(&mut cluster.members, &etcd).await;

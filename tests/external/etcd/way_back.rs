@@ -26,7 +26,7 @@ async fn etcd(release: &str) -> ServerCommand {
 async fn used_percent(cluster: &Cluster) -> usize {
     cluster.clients().await.maintenance.defragment(DefragmentRequest {}).await.unwrap();
     let (_, page) = http::get(&cluster.members[0].endpoint(), "/metrics").await;
-    let bytes = page.as_str().unwrap().lines().find_map(|line| line.strip_prefix("etcd_mvcc_db_total_size_in_bytes "));
+    let bytes = page.as_str().unwrap().lines().find_map(|line| line.strip_prefix("etcd_mvcc_db_total_size_in_use_in_bytes "));
     bytes.unwrap().parse::<f64>().unwrap() as usize * 100 / QUOTA_BYTES
 }
 

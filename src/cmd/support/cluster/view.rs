@@ -112,6 +112,11 @@ impl MemberView {
         !self.name.is_empty()
     }
 
+    /// Whether it runs, but has refused the login because it is a learner. Its status is unknown then.
+    pub(crate) fn refuses_login_as_learner(&self) -> bool {
+        matches!(&self.answer, Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner"))
+    }
+
     /// Its status, if it answered.
     pub(crate) fn status(&self) -> Option<&MemberStatus> {
         match &self.answer {
@@ -191,7 +196,8 @@ impl View {
     /// The votes after the promotion of the learner `member`.
     pub(crate) fn tally_with(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
-        VoteCount { voters: voters + 1, healthy: healthy + usize::from(self.is_healthy(member)) }
+        let will_vote = self.is_healthy(member) || member.refuses_login_as_learner();
+        VoteCount { voters: voters + 1, healthy: healthy + usize::from(will_vote) }
     }
 
     /// The votes after adding a voter that has not been started.

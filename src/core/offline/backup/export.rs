@@ -23,7 +23,7 @@ use super::{
 };
 use crate::offline::{
     new_cluster::NewCluster,
-    recovery::{DataPaths, disk_space, survivor::Survivor},
+    recovery::{DataPaths, RecoveryError, disk_space, survivor::Survivor},
 };
 use quorate_raft::{AppliedState, HardState, LogEntry, LogPoint, LogStore};
 use quorate_state::{
@@ -130,10 +130,15 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
     if etcd_files::settle(root, wal_dir)? {
         return Ok(Exported::Already);
     }
-    let member = Survivor::open(paths)?;
+    let nothing_received = || BackupError::NothingReceived { path: root.display().to_string() };
+    let member = match Survivor::open(paths) {
+        // A member that joins etcd does not even learn the term.
+        Err(RecoveryError::Nothing { .. }) => return Err(nothing_received()),
+        opened => opened?,
+    };
     let (disk, start, last) = (member.state.read()?, member.applied.point(), member.log_state.last.index);
     if last == 0 && member.hard_state.vote == 0 {
-        return Err(BackupError::NothingReceived { path: root.display().to_string() });
+        return Err(nothing_received());
     }
     let members = Membership::load(disk.as_ref())?;
     let tail = if start.index < last { member.log.entries(start.index + 1, last + 1, u64::MAX)? } else { Vec::new() };

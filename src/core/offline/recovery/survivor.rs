@@ -101,12 +101,16 @@ pub(crate) fn open_log(
     applied: &AppliedState,
 ) -> Result<(Arc<EngineLog>, LogState), RecoveryError> {
     let folder = stored_log_dir(&place.data_dir, place.wal_dir.as_deref());
+    let log_lost = || DataDirError::LogLost { log: folder.display().to_string(), data_dir: place.data_dir.display().to_string() };
+    // A member with `--wal-dir` has no such folder in its data directory.
+    if folder.try_exists().is_ok_and(|exists| !exists) {
+        return Err(log_lost().into());
+    }
     let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
     if log.state()?.is_empty() {
-        let (log, data_dir) = (folder.display().to_string(), place.data_dir.display().to_string());
         return Err(match applied.index {
-            0 => RecoveryError::Nothing { path: data_dir },
-            _ => DataDirError::LogLost { log, data_dir }.into(),
+            0 => RecoveryError::Nothing { path: place.data_dir.display().to_string() },
+            _ => log_lost().into(),
         });
     }
     let state = recover(&ReadOnlyLog(Arc::clone(&log)), applied)?;
