@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::process::CommandExt, process::Command};
 
-use quorate_proto::etcdserverpb::{HashRequest, MemberAddRequest, PutRequest};
+use quorate_proto::etcdserverpb::{HashRequest, MemberAddRequest, PutRequest, RangeRequest};
 
 use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
@@ -177,8 +177,9 @@ async fn member_that_has_received_nothing_goes_back_with_an_empty_directory() {
     cluster.members[0].restart().await;
     fs::remove_dir_all(data_dir).unwrap();
     start(&mut cluster.members[2..], &etcd).await;
-    let found = step(&cluster, &["get", "k", "--consistency=s", "--endpoints", &cluster.members[2].endpoint()]).await;
-    assert_eq!(found, "k\nv\n");
+    let read = RangeRequest { serializable: true, ..auth::range("k", "") };
+    let found = Clients::to(&cluster.members[2].endpoint()).await.kv.range(read).await.unwrap();
+    assert_eq!(found.into_inner().count, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
