@@ -197,7 +197,7 @@ fn request_limits(options: &MemberOptions) -> RequestLimits {
         unread_bytes_max: usize::MAX,
         quota_bytes: options.quota_bytes,
         lease_ttl_secs_min: 2,
-        lease_checkpoints: true,
+        lease_checkpoints: None,
         request_timeout: REQUEST_TIMEOUT,
         election_timeout: ELECTION,
         strict_reconfig: options.strict_reconfig,

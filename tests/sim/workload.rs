@@ -43,6 +43,8 @@ pub(crate) struct Client {
     keys: usize,
     value_bytes: usize,
     compact_permille: u32,
+    /// The answer to `keys_only` changes when etcd mode ends, which the model does not know.
+    may_ask_for_keys_only: bool,
     /// Version of the key with which Kubernetes' API servers agree on compactions.
     compact_version: i64,
     /// The user it acts as, in runs with authentication.
@@ -71,6 +73,7 @@ impl Client {
             keys: plan.keys,
             value_bytes: plan.value_bytes,
             compact_permille: plan.compact_permille,
+            may_ask_for_keys_only: !plan.begins_in_etcd_mode,
             compact_version: 0,
             session: None,
             administrator: None,
@@ -244,7 +247,7 @@ impl Client {
         let mut range = RangeRequest { key, range_end, ..RangeRequest::default() };
         range.serializable = self.random.percent(25);
         range.limit = self.random.pick(&[0, 0, 0, 1, 2, 5]);
-        range.keys_only = self.random.percent(10);
+        range.keys_only = self.random.percent(10) && self.may_ask_for_keys_only;
         range.count_only = self.random.percent(5);
         if self.random.percent(20) {
             range.revision = self.past_revision();

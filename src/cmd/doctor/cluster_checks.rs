@@ -37,6 +37,7 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
             ("clocks", clocks(members)),
         ];
         findings.extend(checks.map(|(check, verdict)| verdict.of(check, None)));
+        findings.extend(unhashed_etcd(members));
     }
     findings
 }
@@ -197,12 +198,21 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
         return Verdict::unknown(&failure, "Run again when all voters are healthy, as a user with the role root.");
     }
     match hashes[..] {
+        [] | [_] if members.iter().any(|member| member.is_hash_too_long) => Verdict::ok("no two voters were compared"),
         [] => Verdict::unknown("no voter was asked", "Run without --skip-hash."),
         [_] if view.tally().voters > 1 => Verdict::unknown("only one voter answers", "Run again when the others are back."),
         [_] => Verdict::ok("there is no second voter to compare with"),
         _ if compactions.len() > 1 => Verdict::unknown("the members have different compact revisions", "Run again."),
         [(_, first), ..] => Verdict::ok(format!("{} voters agree at revision {}", hashes.len(), first.hash_revision)),
     }
+}
+
+/// Names the members of etcd that were not asked for their hashes.
+fn unhashed_etcd(members: &[Facts]) -> Option<Finding> {
+    let names: Vec<_> = members.iter().filter(|member| member.is_hash_too_long).map(|member| member.name.as_str()).collect();
+    let reason = format!("{} (needs --hash-etcd, because etcd applies no write while it hashes)", names.join(", "));
+    let remedy = "Run with --hash-etcd when a pause of 1 to 2 seconds per GB of data does no harm.";
+    (!names.is_empty()).then(|| Verdict::unknown(&reason, remedy).of("hashes of etcd", None))
 }
 
 fn alarms(view: &View) -> Verdict {

@@ -56,6 +56,8 @@ pub(crate) struct Facts {
     pub certificates: Vec<(String, f64)>,
     /// `None` if it was not requested.
     pub hash: Option<Result<HashKvResponse, String>>,
+    /// Whether the hash was not requested because it would stop the writes of this etcd.
+    pub is_hash_too_long: bool,
     /// Why measurements have failed.
     pub failures: Vec<String>,
 }

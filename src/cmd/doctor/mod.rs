@@ -19,13 +19,14 @@ mod report;
 mod tests;
 
 use futures_util::future::join_all;
+use quorate_core::limits::ETCD_HASH_BYTES_MAX;
 
 use super::support::{
     client::Client,
     cluster::{
         overview,
         status::StatusCollector,
-        view::{Answer, View},
+        view::{Answer, MemberStatus, View},
     },
     context::Context,
     error::{CliError, Kind},
@@ -42,8 +43,25 @@ pub(super) use report::print;
 #[command(override_usage = "quorate doctor [options]")]
 pub(crate) struct Args {
     /// Do not compare the members' data, for which each reads its whole history
-    #[arg(long)]
+    #[arg(long, conflicts_with = "hash_etcd")]
     skip_hash: bool,
+    #[command(flatten)]
+    hash_etcd: HashEtcd,
+}
+
+/// The option that allows long hashes on members of etcd.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub(crate) struct HashEtcd {
+    /// Also compare members of etcd with more than 16 MiB of data; they apply no write for 1 to 2 seconds per GB
+    #[arg(long)]
+    hash_etcd: bool,
+}
+
+impl HashEtcd {
+    /// Whether the member may be asked for its hash.
+    fn allows(self, status: &MemberStatus) -> bool {
+        self.hash_etcd || status.is_quorate || status.db_size_in_use.cast_unsigned() <= ETCD_HASH_BYTES_MAX
+    }
 }
 
 impl Args {
@@ -51,21 +69,21 @@ impl Args {
         let output = context.output()?;
         output.check_rows()?;
         let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-        let (_, findings) = examine(&context, !self.skip_hash).await?;
+        let (_, findings) = examine(&context, (!self.skip_hash).then_some(self.hash_etcd)).await?;
         print(&output, &findings)?;
         outcome(&findings)
     }
 }
 
-/// Runs all checks. The view is empty if no member answers, which is a finding.
+/// Runs all checks, that of the hashes only with `hashes`. The view is empty if no member answers, which is a finding.
 ///
 /// # Errors
 /// The options of the client are not valid.
-pub(super) async fn examine(context: &Context, with_hashes: bool) -> Result<(View, Vec<Finding>), CliError> {
+pub(super) async fn examine(context: &Context, hashes: Option<HashEtcd>) -> Result<(View, Vec<Finding>), CliError> {
     let mut collector = StatusCollector::new(context)?;
     Ok(match settled_view(&mut collector).await {
         Ok(mut view) => {
-            let members = measure_members(context, &view, with_hashes).await?;
+            let members = measure_members(context, &view, hashes).await?;
             if members.iter().any(|facts| !facts.failures.is_empty() || matches!(facts.hash, Some(Err(_)))) {
                 add_new_failures(&mut view, &settled_view(&mut collector).await);
             }
@@ -88,7 +106,7 @@ pub(super) fn outcome(findings: &[Finding]) -> Result<(), CliError> {
     }
 }
 
-async fn measure_members(context: &Context, view: &View, with_hashes: bool) -> Result<Vec<Facts>, CliError> {
+async fn measure_members(context: &Context, view: &View, hashes: Option<HashEtcd>) -> Result<Vec<Facts>, CliError> {
     let mut reachable = Vec::new();
     for member in &view.members {
         if let Some(status) = member.status() {
@@ -100,9 +118,16 @@ async fn measure_members(context: &Context, view: &View, with_hashes: bool) -> R
         reachable.iter().map(|(client, member, status)| measure::member(client, &context.global, view, member, status));
     let mut members = join_all(measuring).await;
     // Hashing comes last, because it would disturb the measurements. Learners refuse it.
-    if with_hashes {
-        let voters = reachable.iter().zip(&mut members).filter(|((_, member, _), _)| !member.is_learner);
-        measure::hashes(voters.map(|((client, ..), facts)| (client, facts)).collect()).await;
+    if let Some(hashes) = hashes {
+        let mut asked = Vec::new();
+        for ((client, _, status), facts) in reachable.iter().zip(&mut members).filter(|((_, member, _), _)| !member.is_learner) {
+            if hashes.allows(status) {
+                asked.push((client, facts));
+            } else {
+                facts.is_hash_too_long = true;
+            }
+        }
+        measure::hashes(asked).await;
     }
     Ok(members)
 }

@@ -9,7 +9,7 @@ use quorate_core::etcd_releases::check_etcd_release;
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::{
-    doctor::{self, Finding, Severity, Verdict},
+    doctor::{self, Finding, HashEtcd, Severity, Verdict},
     support::{
         client::{Client, call, fetch_page},
         cluster::{
@@ -23,7 +23,7 @@ use crate::cmd::{
 };
 
 /// The checks of `doctor` that must pass before a member is stopped.
-const CHECKS: [&str; 7] = ["access", "member", "links", "lag", "hashes", "alarms", "space"];
+const CHECKS: [&str; 8] = ["access", "member", "links", "lag", "hashes", "hashes of etcd", "alarms", "space"];
 
 /// Examine a running etcd cluster before its members are replaced
 ///
@@ -31,20 +31,26 @@ const CHECKS: [&str; 7] = ["access", "member", "links", "lag", "hashes", "alarms
 /// without problems, 1 for warnings and 2 for critical findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate check [options]")]
-pub(crate) struct Check;
+pub(crate) struct Check {
+    #[command(flatten)]
+    hash_etcd: HashEtcd,
+}
 
 /// Show what each member runs, whether their hashes agree, and the next safe step
 ///
 /// The exit code is 0 if that step can be taken. Otherwise it is that of `quorate migrate check`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate status [options]")]
-pub(crate) struct Status;
+pub(crate) struct Status {
+    #[command(flatten)]
+    hash_etcd: HashEtcd,
+}
 
 impl Check {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let output = context.output()?;
         output.check_rows()?;
-        let (_, findings) = examine(context).await?;
+        let (_, findings) = examine(context, self.hash_etcd).await?;
         doctor::print(&output, &findings)?;
         doctor::outcome(&findings)
     }
@@ -54,10 +60,11 @@ impl Status {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let output = context.output()?;
         output.check_rows()?;
-        let (mut view, findings) = examine(context).await?;
+        let (mut view, findings) = examine(context, self.hash_etcd).await?;
         view.members.sort_by(|a, b| a.name.cmp(&b.name));
-        let hashes =
-            findings.iter().find(|finding| finding.check == "hashes").map_or("not checked", |found| &found.verdict.evidence);
+        let hashes = findings.iter().filter(|finding| finding.check.starts_with("hashes"));
+        let hashes: Vec<_> = hashes.map(|finding| finding.verdict.evidence.as_str()).collect();
+        let hashes = if hashes.is_empty() { "not checked".to_owned() } else { hashes.join("; ") };
         let next = next_step(&view, &findings);
         let rows = view.members.iter().map(|member| {
             let mut row = row![
@@ -67,7 +74,7 @@ impl Status {
                 "runs" => member.status().map(MemberStatus::program),
             ];
             if output.has_layout() {
-                row.extend(row!["hashes" => hashes, "next_step" => next.as_str()]);
+                row.extend(row!["hashes" => hashes.as_str(), "next_step" => next.as_str()]);
             }
             row
         });
@@ -79,9 +86,9 @@ impl Status {
     }
 }
 
-async fn examine(context: &Context) -> Result<(View, Vec<Finding>), CliError> {
+async fn examine(context: &Context, hash_etcd: HashEtcd) -> Result<(View, Vec<Finding>), CliError> {
     let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-    let (view, mut findings) = doctor::examine(&context, true).await?;
+    let (view, mut findings) = doctor::examine(&context, Some(hash_etcd)).await?;
     findings.retain(|finding| CHECKS.contains(&finding.check));
     for finding in findings.iter_mut().filter(|finding| finding.check == "hashes" && finding.verdict.severity == Severity::Note) {
         finding.verdict.severity = Severity::Warning;

@@ -23,9 +23,8 @@ const GATES: [&str; 11] = [
 /// The gates with an effect here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Gates {
-    /// Whether the leader replicates the remaining time of leases. The default is on, unlike in
-    /// etcd: without it, a change of leader would extend all leases.
-    pub lease_checkpoint: bool,
+    /// Whether the leader replicates the remaining time of leases. `None` leaves that to the server.
+    pub lease_checkpoint: Option<bool>,
     /// Whether a member compares its data with that of the other members before it serves clients.
     pub initial_corrupt_check: bool,
     /// Whether the cheap corruption checks run. The default is on, unlike in etcd.
@@ -51,7 +50,7 @@ pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
         return Err(ConfigError::CheckpointPersistAlone);
     }
     Ok(Gates {
-        lease_checkpoint: is_on("LeaseCheckpoint", true),
+        lease_checkpoint: given.get("LeaseCheckpoint").copied().or(is_on("AllAlpha", false).then_some(true)),
         initial_corrupt_check: is_on("InitialCorruptCheck", is_on("AllAlpha", false)),
         compact_hash_check: is_on("CompactHashCheck", true),
         set_member_local_addr: is_on("SetMemberLocalAddr", is_on("AllAlpha", false)),
@@ -63,10 +62,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lease_checkpoints_are_on_unless_turned_off() {
-        assert!(parse("").unwrap().lease_checkpoint);
-        assert!(parse("LeaseCheckpoint=true,LeaseCheckpointPersist=true").unwrap().lease_checkpoint);
-        assert!(!parse(" LeaseCheckpoint=false ").unwrap().lease_checkpoint);
+    fn lease_checkpoints_are_left_to_the_server_unless_given() {
+        assert_eq!(parse("").unwrap().lease_checkpoint, None);
+        assert_eq!(parse("LeaseCheckpoint=true,LeaseCheckpointPersist=true").unwrap().lease_checkpoint, Some(true));
+        assert_eq!(parse(" LeaseCheckpoint=false ").unwrap().lease_checkpoint, Some(false));
         assert_eq!(parse("LeaseCheckpoint=false,LeaseCheckpointPersist=1"), Err(ConfigError::CheckpointPersistAlone));
     }
 

@@ -112,7 +112,9 @@ impl auth_server::Auth for AuthService {
     async fn auth_status(&self, request: Request<AuthStatusRequest>) -> Result<Response<AuthStatusResponse>, Status> {
         let (credentials, AuthStatusRequest {}) = accept_request(&self.server, request)?;
         let read = |store: &AuthStore| Ok((store.is_enabled(), store.revision()));
-        let (header, (enabled, auth_revision)) = self.read_store(&credentials, |_, _| Ok(()), read).await?;
+        let needs_root = self.server.state.is_etcd_mode_before("3.7");
+        let check = |store: &AuthStore, author: &Author| if needs_root { store.check_root(author) } else { Ok(()) };
+        let (header, (enabled, auth_revision)) = self.read_store(&credentials, check, read).await?;
         Ok(Response::new(AuthStatusResponse { header, enabled, auth_revision }))
     }
 

@@ -158,6 +158,12 @@ impl Peer {
         self.queue(stream).attach_return()
     }
 
+    /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of Quorate.
+    pub(super) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
+        self.return_path_lost(stream);
+        self.queue(stream).attach_return()
+    }
+
     /// Called when the return stream has ended.
     pub(crate) fn return_path_lost(&self, stream: Route) {
         if self.connectivity.link_down(stream, Side::Peer) {

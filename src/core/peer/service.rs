@@ -292,6 +292,8 @@ impl Peer for PeerService {
             known = outbox.directories().announced();
             if let Some(peer) = outbox.peer(from).filter(|_| !version.is_empty()) {
                 peer.version.store(Some(Arc::new(version)));
+                // If this member cannot connect to the caller, only this call shows that it no longer runs etcd.
+                peer.etcd.store(None);
             }
         }
         self.call_back(from);

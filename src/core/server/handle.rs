@@ -62,7 +62,7 @@ pub struct RequestLimits {
     /// Shortest TTL in seconds. Shorter ones are raised to it.
     pub lease_ttl_secs_min: i64,
     /// Whether the remaining time of long leases is replicated every 5 minutes.
-    pub lease_checkpoints: bool,
+    pub lease_checkpoints: Option<bool>,
     /// How long a request may wait for its verdict.
     pub request_timeout: Duration,
     pub election_timeout: Duration,

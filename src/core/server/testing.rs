@@ -63,7 +63,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             unread_bytes_max: 1000,
             quota_bytes: -1,
             lease_ttl_secs_min: 1,
-            lease_checkpoints: true,
+            lease_checkpoints: None,
             request_timeout: timeout,
             election_timeout: timeout,
             strict_reconfig: true,

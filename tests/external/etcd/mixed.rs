@@ -329,7 +329,7 @@ pub(super) async fn replace_all(cluster: &mut Cluster, mut check: impl AsyncFnMu
 }
 
 /// Starts a cluster whose first member runs Quorate. The others run etcd.
-async fn one_beside_two(release: &str) -> Cluster {
+pub(super) async fn one_beside_two(release: &str) -> Cluster {
     let mut cluster = Cluster::start_with(&etcd(release).await, 3, &FLAGS).await;
     // Otherwise Quorate would decide on the oldest version.
     wait_until("etcd has decided the cluster's version", async || {

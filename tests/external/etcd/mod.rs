@@ -1,8 +1,10 @@
 //! Tests with the programs of etcd 3.5.1: the server, `etcdctl` and `etcdutl`. `requests` uses the
 //! newest etcd.
 
+mod answers;
 mod commands;
 mod etcdctl;
+mod harmless;
 mod kubernetes;
 mod migration;
 mod mixed;

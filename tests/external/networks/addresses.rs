@@ -2,14 +2,13 @@
 
 use std::process::Stdio;
 
-use quorate_proto::etcdserverpb::MoveLeaderRequest;
 use tokio::process::Command;
 
 use super::{
     lab::{PEER_PORT, TestNetwork, address, endpoint, set_addresses},
     scenario::Scenario,
 };
-use crate::common::{Clients, Cluster, ServerCommand, installers::wait_for_log, wait_for};
+use crate::common::{Cluster, ServerCommand, installers::wait_for_log, wait_for};
 
 const FLAGS: [&str; 2] = ["--heartbeat-interval=50", "--election-timeout=500"];
 
@@ -44,21 +43,28 @@ async fn update_urls(scenario: &Scenario<'_>, i: usize, moves: [u8; 3]) {
 /// other.
 #[test]
 fn two_of_three_members_change_their_addresses() {
-    let network = TestNetwork::new(3);
+    changed_addresses(&TestNetwork::new(3));
+}
+
+pub fn changed_addresses(network: &TestNetwork) {
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(&network, 3, &FLAGS).await;
+        let mut scenario = Scenario::start_by_address(network, 3, &FLAGS).await;
         let mut moves = [0; 3];
         change_addresses(&mut scenario, &[1, 2], &mut moves);
         // Without them there is no majority, and a busy machine starts them slowly.
         for i in [1, 2] {
             scenario.cluster.members[i].ready().await.unwrap_or_else(|text| panic!("{text}"));
         }
-        scenario.step("m2 and m3 have moved", &[0, 1, 2]).await;
-        if scenario.leader().await == 0 {
-            let request = MoveLeaderRequest { target_id: scenario.ids[1] };
-            Clients::to(&endpoint(0)).await.maintenance.move_leader(request).await.unwrap();
+        if network.mix.is_some() {
+            // Members of etcd do not find each other in that way. So all serve only under the third member.
+            scenario.step_with_majority("m2 and m3 have moved").await;
+            scenario.lead(0).await;
+            scenario.step("m1 leads the moved members", &[0, 1, 2]).await;
+        } else {
+            scenario.step("m2 and m3 have moved", &[0, 1, 2]).await;
+            scenario.lead(1).await;
+            scenario.step("a moved member leads", &[0, 1, 2]).await;
         }
-        scenario.step("a moved member leads", &[0, 1, 2]).await;
         for i in [1, 2] {
             update_urls(&scenario, i, moves).await;
         }

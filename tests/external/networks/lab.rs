@@ -25,7 +25,7 @@ use tempfile::TempDir;
 
 use super::router::{self, Links, Rule};
 use crate::{
-    common::{Cluster, Member, ServerCommand},
+    common::{Cluster, Member, ServerCommand, http, wait_until},
     programs::require,
 };
 
@@ -42,6 +42,15 @@ pub struct TestNetwork {
     router: Vec<JoinHandle<()>>,
     /// Directory of `resolv.conf`.
     files: TempDir,
+    /// Set if some members run etcd.
+    pub mix: Option<Mix>,
+}
+
+/// A cluster that begins as one of etcd.
+pub struct Mix {
+    pub etcd: ServerCommand,
+    /// The members that are then replaced by Quorate.
+    pub replaced: Vec<usize>,
 }
 
 /// Runs an `ip` command.
@@ -89,7 +98,7 @@ impl TestNetwork {
         static NETWORKS: AtomicU32 = AtomicU32::new(0);
         let name = format!("quorate-{}-{}", std::process::id(), NETWORKS.fetch_add(1, Ordering::Relaxed));
         let files = tempfile::Builder::new().prefix("quorate-test-").tempdir().unwrap();
-        let mut network = Self { name, hosts, links: Links::default(), router: Vec::new(), files };
+        let mut network = Self { name, hosts, links: Links::default(), router: Vec::new(), files, mix: None };
         if let Err(error) = network.build() {
             panic!("cannot create network namespaces: {error}; run as root, on a kernel with /dev/net/tun");
         }
@@ -134,7 +143,10 @@ impl TestNetwork {
     /// Sets the name servers, in order, for members that start from now on.
     pub fn set_name_servers(&self, servers: &[Ipv4Addr]) -> io::Result<()> {
         let lines: Vec<_> = servers.iter().map(|server| format!("nameserver {server}")).collect();
-        fs::write(self.files.path().join("resolv.conf"), lines.join("\n") + "\n")
+        // Running members keep the file that they have mounted.
+        let new = self.files.path().join("new");
+        fs::write(&new, lines.join("\n") + "\n")?;
+        fs::rename(new, self.files.path().join("resolv.conf"))
     }
 
     /// Replaces a member's address with the one after `moves` changes.
@@ -166,14 +178,33 @@ impl TestNetwork {
 
     /// Creates a cluster whose members run in this network. None of them is started.
     pub fn cluster(&self, flags: &[&str]) -> Cluster {
-        let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), self.hosts, flags);
-        let resolver = self.files.path().join("resolv.conf");
+        let server = self.mix.as_ref().map_or_else(ServerCommand::under_test, |mix| mix.etcd.clone());
+        let mut cluster = Cluster::unjoined(&server, self.hosts, flags);
         for (i, member) in cluster.members.iter_mut().enumerate() {
-            let script = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", resolver.display());
-            let words = ["ip", "netns", "exec", &self.host(i), "sh", "-c", &script, "sh"];
-            member.wrap_command(words.map(str::to_owned).to_vec());
+            member.set_command(self.on_host(i, &server));
         }
         cluster
+    }
+
+    /// Replaces the members that the [`Mix`] names, one at a time.
+    pub async fn replace_members(&self, cluster: &mut Cluster) {
+        for &i in self.mix.iter().flat_map(|mix| &mix.replaced) {
+            wait_until("etcd has decided the cluster's version", async || {
+                let (_, page) = http::get(&endpoint(i), "/version").await;
+                page["etcdcluster"].as_str().is_some_and(|version| !["not_decided", "3.0.0"].contains(&version))
+            })
+            .await;
+            cluster.members[i].terminate().await;
+            cluster.members[i].set_command(self.on_host(i, &ServerCommand::under_test()));
+            cluster.members[i].restart().await;
+        }
+    }
+
+    /// Returns a command that runs a server in the namespace of a member.
+    fn on_host(&self, i: usize, server: &ServerCommand) -> ServerCommand {
+        let resolver = self.files.path().join("resolv.conf");
+        let script = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", resolver.display());
+        server.behind(["ip", "netns", "exec", &self.host(i), "sh", "-c", &script, "sh"].map(str::to_owned).to_vec())
     }
 
     /// Runs `work` with its connections in this network.

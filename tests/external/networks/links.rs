@@ -17,9 +17,12 @@ fn delay(millis: u64) -> Rule {
 
 #[test]
 fn links_are_slow_and_lose_packets() {
-    let network = TestNetwork::new(3);
+    slow_and_lossy_links(&TestNetwork::new(3));
+}
+
+pub fn slow_and_lossy_links(network: &TestNetwork) {
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        let mut scenario = Scenario::start_by_address(network, 3, &[]).await;
         let rules = [
             ("packets take 150 ms", delay(150)),
             ("packets take 300 ms", delay(300)),
@@ -38,9 +41,12 @@ fn links_are_slow_and_lose_packets() {
 /// A pair of members that cannot exchange packets in one direction has no connection at all.
 #[test]
 fn five_members_are_partly_connected() {
-    let network = TestNetwork::new(5);
+    partial_connections(&TestNetwork::new(5));
+}
+
+pub fn partial_connections(network: &TestNetwork) {
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(&network, 5, &["--heartbeat-interval=50", "--election-timeout=500"]).await;
+        let mut scenario = Scenario::start_by_address(network, 5, &["--heartbeat-interval=50", "--election-timeout=500"]).await;
         let cut = Rule { drops_all: true, ..Rule::default() };
         network.set_rule(cut, |from, to| (from + 1) % 5 != to && (to + 1) % 5 != from);
         scenario.step_with_majority("each member only reaches its neighbours in a ring").await;
@@ -86,10 +92,13 @@ fn member_behind_one_way_firewall_serves() {
 /// transfer began again.
 #[test]
 fn member_on_slow_link_catches_up() {
+    catching_up_over_a_slow_link(&TestNetwork::new(3));
+}
+
+pub fn catching_up_over_a_slow_link(network: &TestNetwork) {
     const VALUES: usize = 11;
-    let network = TestNetwork::new(3);
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        let mut scenario = Scenario::start_by_address(network, 3, &[]).await;
         scenario.cluster.members[2].kill();
         let value = vec![b'v'; 100_000];
         for i in 0..VALUES {

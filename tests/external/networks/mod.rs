@@ -5,6 +5,7 @@
 //! | `links` | slow links, lost packets, one-way firewalls, partitions |
 //! | `addresses` | changed addresses |
 //! | `names` | changed DNS answers, name servers that do not respond |
+//! | `mixed` | all of these, in clusters in which some members run etcd |
 //!
 //! The tests run in network namespaces ([`lab`]), under load ([`scenario`]). They need root,
 //! `/dev/net/tun` and iproute2. `QUORATE_TEST_NETWORK_SECS` sets how long each step lasts.
@@ -12,6 +13,7 @@
 mod addresses;
 mod lab;
 mod links;
+mod mixed;
 mod names;
 mod router;
 mod scenario;

@@ -54,8 +54,16 @@ async fn serve_names(hosts: Hosts) -> JoinHandle<()> {
 /// knew a restarting member were not asked, and it could start again without its data.
 #[test]
 fn unresponsive_name_server_only_delays_members() {
-    let network = TestNetwork::new(3);
-    network.set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER]).unwrap();
+    unresponsive_name_server(&TestNetwork::new(3));
+}
+
+/// The third member must run Quorate. Members of etcd keep a name server that responds, because they cannot
+/// connect otherwise.
+pub fn unresponsive_name_server(network: &TestNetwork) {
+    let delay_lookups = || network.set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER]).unwrap();
+    if network.mix.is_none() {
+        delay_lookups();
+    }
     network.run(async || {
         let names = names();
         let _names = serve_names(hosts()).await;
@@ -68,9 +76,11 @@ fn unresponsive_name_server_only_delays_members() {
             member.start();
         }
         cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
-        cluster.members.iter_mut().for_each(Member::kill);
-        cluster.members.iter_mut().for_each(Member::start);
-        wait_until_writable(&endpoint(0)).await;
+        delay_lookups();
+        network.replace_members(&mut cluster).await;
+        cluster.members.iter_mut().filter(|member| member.runs_quorate()).for_each(Member::kill);
+        cluster.members.iter_mut().filter(|member| member.runs_quorate()).for_each(Member::start);
+        wait_until_writable(&endpoint(2)).await;
 
         let lost = &mut cluster.members[2];
         lost.kill();
@@ -85,11 +95,14 @@ fn unresponsive_name_server_only_delays_members() {
 /// The members are only known by name, so no URL changes.
 #[test]
 fn members_follow_changed_dns_answers() {
-    let network = TestNetwork::new(3);
+    changed_dns_answers(&TestNetwork::new(3));
+}
+
+pub fn changed_dns_answers(network: &TestNetwork) {
     network.run(async || {
         let (names, hosts) = (names(), hosts());
         let server = serve_names(hosts.clone()).await;
-        let mut scenario = Scenario::start(&network, &[], &names).await;
+        let mut scenario = Scenario::start(network, &[], &names).await;
         for i in 0..3 {
             scenario.cluster.members[i].kill();
             network.change_address(i, 1);
@@ -103,7 +116,10 @@ fn members_follow_changed_dns_answers() {
         scenario.step("the name server is down", &[0, 1, 2]).await;
         scenario.cluster.members[1].kill();
         scenario.restart(1);
-        scenario.step("m2 restarted without a name server", &[0, 1, 2]).await;
+        // etcd does not remember the addresses of names.
+        let serving: &[usize] = if network.mix.is_some() { &[0, 2] } else { &[0, 1, 2] };
+        scenario.step("m2 restarted without a name server", serving).await;
+        let _server = serve_names(hosts).await;
         scenario.finish().await;
     });
 }

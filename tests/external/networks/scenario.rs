@@ -6,7 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_proto::etcdserverpb::PutRequest;
+use quorate_proto::etcdserverpb::{MoveLeaderRequest, PutRequest};
 use rand::Rng;
 use tokio::{
     sync::mpsc,
@@ -16,13 +16,13 @@ use tokio::{
 
 use super::lab::{TestNetwork, address, endpoint, set_addresses};
 use crate::common::{
-    Clients, Cluster, DEADLINE, env_number,
+    Clients, Cluster, DEADLINE, ServerCommand, env_number,
     faults::{
         context::RunContext,
         nemesis::{EventLog, leader},
         run::{RunClients, assert_no_findings, put, write},
     },
-    wait_for,
+    retry, wait_for,
 };
 
 /// How long clients use the cluster in each step.
@@ -45,7 +45,8 @@ pub struct Scenario<'a> {
 }
 
 impl<'a> Scenario<'a> {
-    /// Starts a cluster whose members know each other by `hosts`, and its clients.
+    /// Starts a cluster whose members know each other by `hosts`, and its clients. In a mixed cluster, the
+    /// first member leads.
     pub async fn start(network: &'a TestNetwork, flags: &[&str], hosts: &[String]) -> Self {
         let mut cluster = network.cluster(flags);
         for (i, member) in cluster.members.iter_mut().enumerate() {
@@ -53,16 +54,23 @@ impl<'a> Scenario<'a> {
             member.start();
         }
         cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        network.replace_members(&mut cluster).await;
         let endpoints: Vec<_> = (0..hosts.len()).map(endpoint).collect();
         let mut ids = Vec::new();
         for endpoint in &endpoints {
             ids.push(Clients::to(endpoint).await.status().await.unwrap().header.unwrap().member_id);
         }
         let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
-        let context = RunContext::new(endpoints.clone(), endpoints, ids.clone(), seed);
+        let has_etcd = network.mix.is_some() || ServerCommand::is_reference_server();
+        let context = RunContext::with_etcd(has_etcd, endpoints.clone(), endpoints, ids.clone(), seed);
         let event_log = EventLog::new(context.clone());
         let clients = RunClients::start(&context);
-        Self { network, cluster, ids, context, event_log, clients, attempts: JoinSet::new(), findings: Vec::new() }
+        let scenario =
+            Self { network, cluster, ids, context, event_log, clients, attempts: JoinSet::new(), findings: Vec::new() };
+        if network.mix.is_some() {
+            scenario.lead(0).await;
+        }
+        scenario
     }
 
     /// Like [`Scenario::start`], with members that know each other by address.
@@ -80,6 +88,15 @@ impl<'a> Scenario<'a> {
     /// Returns the index of the leader.
     pub async fn leader(&self) -> usize {
         wait_for("there is a leader", async || leader(&self.context).await).await
+    }
+
+    /// Makes a member the leader.
+    pub async fn lead(&self, i: usize) {
+        let request = MoveLeaderRequest { target_id: self.ids[i] };
+        retry("the leadership moves", async || {
+            Clients::to(&endpoint(self.leader().await)).await.maintenance.move_leader(request).await.ok()
+        })
+        .await;
     }
 
     /// Writes a key through one member until it is acknowledged.

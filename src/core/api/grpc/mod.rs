@@ -7,7 +7,8 @@
 //! - Around the work, [`audited`] writes the audit log, [`reads`] limits the memory of responses,
 //!   [`blocking`] moves long work to another thread, and [`leader_loss`] ends streams when there is
 //!   no leader.
-//! - For the response, [`error`] maps errors to etcd's codes and texts.
+//! - For the response, [`error`] maps errors to etcd's codes and texts, and [`older_versions`] has
+//!   those of etcd 3.5.
 
 pub(crate) mod audited;
 pub(crate) mod blocking;
@@ -15,6 +16,7 @@ pub(crate) mod credentials;
 pub(crate) mod error;
 mod framing;
 pub(crate) mod leader_loss;
+pub(crate) mod older_versions;
 pub(crate) mod reads;
 pub(crate) mod router;
 pub(crate) mod space_quota;

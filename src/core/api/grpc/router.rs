@@ -21,8 +21,8 @@ use tonic_prost::ProstCodec;
 use super::{
     audited::audited,
     credentials::requires_leader,
-    error::ApiError,
     leader_loss::LeaderLoss,
+    older_versions,
     streaming::respond_with_stream,
     unary::{Decode, GrpcBody, HttpFuture, serve_unary},
 };
@@ -82,7 +82,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         }
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
-            let status = Status::from(ApiError::NotForLearner);
+            let status = older_versions::not_for_learner(&self.server);
             return by_tonic(async move { Ok(status.into_http()) });
         }
         if path.starts_with("/etcdserverpb.KV/") && !path.ends_with("/RangeStream") {
@@ -128,6 +128,9 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
         "/etcdserverpb.KV/DeleteRange" => serve_unary(request, server, Decode::Flat, audited(delete_range, Change::delete)),
         "/etcdserverpb.KV/Txn" => serve_unary(request, server, Decode::Txn, txn),
         "/etcdserverpb.KV/Compact" => serve_unary(request, server, Decode::Flat, audited(compact, Change::compact)),
+        "/etcdserverpb.KV/RangeStream" if server.state.is_etcd_mode_before("3.7") => {
+            by_tonic(async { Ok(Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV").into_http()) })
+        }
         "/etcdserverpb.KV/RangeStream" => {
             let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
                 .apply_max_message_size_config(Some(server.limits.message_bytes_max()), Some(usize::MAX));

@@ -16,7 +16,7 @@ use tokio::{
 use tonic::Status;
 
 use super::{
-    errors::{stream_error, unary_error, undecodable},
+    errors::{ErrorFormat, undecodable},
     large_responses::{LargeResponse, PIECE_BYTES},
     metadata,
     requests::{self, JsonMessages},
@@ -73,10 +73,10 @@ impl JsonGateway {
             return refused;
         }
         let Some(route) = Route::find(&unescaped_path(&head.uri)) else {
-            return unary_error(&Status::not_found("Not Found"));
+            return self.error_format().unary_error(&Status::not_found("Not Found"));
         };
         if head.method != Method::POST {
-            return unary_error(&Status::unimplemented("Method Not Allowed"));
+            return self.error_format().unary_error(&Status::unimplemented("Method Not Allowed"));
         }
         let is_stream = route.method.returns_stream;
         let answer = if is_stream { self.stream(route, &head, body).await } else { self.unary(route, &head, body).await };
@@ -85,9 +85,13 @@ impl JsonGateway {
                 response.headers_mut().insert(GRPC_CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
                 response
             }
-            Err(status) if is_stream => stream_error(&status),
-            Err(status) => unary_error(&status),
+            Err(status) if is_stream => self.error_format().stream_error(&status),
+            Err(status) => self.error_format().unary_error(&status),
         }
+    }
+
+    fn error_format(&self) -> ErrorFormat {
+        if self.inner.grpc.lock().server.state.is_etcd_mode_before("3.6") { ErrorFormat::V1 } else { ErrorFormat::V2 }
     }
 
     /// Refuses clients that may expect to be identified by their certificate. Source: etcd 3.7,
@@ -140,7 +144,7 @@ impl JsonGateway {
         let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
             return Ok(complete(StatusCode::OK, JSON, Bytes::new()));
         };
-        Ok(streamed(LineBody { first: Some(first), rest: Some(lines) }))
+        Ok(streamed(LineBody { first: Some(first), rest: Some(lines), error_format: self.error_format() }))
     }
 
     /// Reads the first object of the body. An empty body is an empty request.

@@ -7,46 +7,79 @@ use tonic::{Code, Status};
 
 use crate::listener::http::{Body, JSON, complete};
 
+/// The version of grpc-gateway whose errors a client gets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ErrorFormat {
+    /// That of etcd 3.5.
+    V1,
+    V2,
+}
+
 /// The body of an error.
 #[derive(Serialize)]
 struct ErrorBody<'s> {
+    /// The message again, in [`ErrorFormat::V1`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'s str>,
     code: i32,
     message: &'s str,
 }
 
 /// An error in a stream.
 #[derive(Serialize)]
-struct StreamError<'s> {
-    error: ErrorBody<'s>,
+struct StreamError<E> {
+    error: E,
 }
 
-impl<'s> From<&'s Status> for ErrorBody<'s> {
-    fn from(status: &'s Status) -> Self {
-        Self { code: status.code() as i32, message: status.message() }
+/// The content of a [`StreamError`] in [`ErrorFormat::V1`].
+#[derive(Serialize)]
+struct StreamErrorV1<'s> {
+    grpc_code: i32,
+    http_code: u16,
+    message: &'s str,
+    http_status: &'s str,
+}
+
+impl ErrorFormat {
+    /// The response to a unary call that failed.
+    pub(crate) fn unary_error(self, status: &Status) -> Response<Body> {
+        let mut response = complete(http_status(status.code()), JSON, to_json(&self.body(status)));
+        if status.code() == Code::Unauthenticated
+            && let Ok(text) = HeaderValue::from_str(status.message())
+        {
+            response.headers_mut().insert(WWW_AUTHENTICATE, text);
+        }
+        response
     }
-}
 
-/// The response to a unary call that failed.
-pub(crate) fn unary_error(status: &Status) -> Response<Body> {
-    let mut response = complete(http_status(status.code()), JSON, to_json(&ErrorBody::from(status)));
-    if status.code() == Code::Unauthenticated
-        && let Ok(text) = HeaderValue::from_str(status.message())
-    {
-        response.headers_mut().insert(WWW_AUTHENTICATE, text);
+    /// The response to a stream that failed before its first message.
+    pub(crate) fn stream_error(self, status: &Status) -> Response<Body> {
+        complete(http_status(status.code()), JSON, self.stream_error_line(status))
     }
-    response
-}
 
-/// The response to a stream that failed before its first message.
-pub(crate) fn stream_error(status: &Status) -> Response<Body> {
-    complete(http_status(status.code()), JSON, stream_error_line(status))
-}
+    /// The last line of a stream that failed.
+    pub(crate) fn stream_error_line(self, status: &Status) -> Vec<u8> {
+        let mut line = match self {
+            Self::V1 => {
+                let http = http_status(status.code());
+                let error = StreamErrorV1 {
+                    grpc_code: status.code() as i32,
+                    http_code: http.as_u16(),
+                    message: status.message(),
+                    http_status: http.canonical_reason().unwrap_or_default(),
+                };
+                to_json(&StreamError { error })
+            }
+            Self::V2 => to_json(&StreamError { error: self.body(status) }),
+        };
+        line.push(b'\n');
+        line
+    }
 
-/// The last line of a stream that failed.
-pub(crate) fn stream_error_line(status: &Status) -> Vec<u8> {
-    let mut line = to_json(&StreamError { error: status.into() });
-    line.push(b'\n');
-    line
+    fn body(self, status: &Status) -> ErrorBody<'_> {
+        let message = status.message();
+        ErrorBody { error: (self == Self::V1).then_some(message), code: status.code() as i32, message }
+    }
 }
 
 fn to_json(error: &impl Serialize) -> Vec<u8> {

@@ -19,7 +19,7 @@ use tokio::{
 use tonic::Status;
 
 use super::{
-    errors::{stream_error_line, undecodable},
+    errors::{ErrorFormat, undecodable},
     large_responses::PIECE_BYTES,
     metadata,
     requests::{self, JsonMessages},
@@ -145,6 +145,7 @@ pub(super) struct LineBody {
     pub first: Option<Bytes>,
     /// `None` after an error.
     pub rest: Option<Lines>,
+    pub error_format: ErrorFormat,
 }
 
 impl HttpBody for LineBody {
@@ -160,7 +161,7 @@ impl HttpBody for LineBody {
             Some(Ok(line)) => line,
             Some(Err(status)) => {
                 self.rest = None;
-                stream_error_line(&status).into()
+                self.error_format.stream_error_line(&status).into()
             }
             None => return Poll::Ready(None),
         };

@@ -14,7 +14,7 @@ use super::{encoding::RangeResponse, range_parts::RangeParts, validate};
 use crate::{
     api::grpc::{
         credentials::{RequestCredentials, check_auth_unchanged},
-        error::ApiError,
+        older_versions,
         reads::{INLINE_READ, admit_short_read, read_at, read_within_limits},
         unary::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
     },
@@ -78,7 +78,7 @@ pub(crate) async fn range(
     let request_timer = server.metrics.time_request("Range", clock::now());
     if !request.serializable {
         if server.is_learner() {
-            return Err(ApiError::NotForLearner.into());
+            return Err(older_versions::not_for_learner(&server));
         }
         server.linearizable().await?;
     }
@@ -120,7 +120,8 @@ fn read(
     reservation: &mut Reservation,
     may_split: bool,
 ) -> Result<Option<Found>, Status> {
-    let options = range_options(request);
+    let mut options = range_options(request);
+    options.keys_have_leases = options.keys_only && server.state.keys_have_leases();
     let (store, large_bytes) = (&server.state.store, server.response_budget.large_bytes());
     let (found, revision) = read_at(server, request.revision, |view| {
         let (mut left, mut bytes) = (budget, 0);

@@ -122,7 +122,7 @@ async fn run_within_limits(
     let ops = request.compare.len() + request.success.len() + request.failure.len();
     let is_short = ops <= INLINE_OPS_MAX && request.compare.iter().all(|compare| compare.range_end.is_empty());
     let on_thread = server.clone();
-    let run = move |budget| read_result(&on_thread, run_read_txn(&on_thread.state.store, &request, budget));
+    let run = move |budget| read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget));
     let run_long = async |bytes_max| {
         let _turn = admit_long_read(server, credentials).await?;
         let (run, budget) = (run.clone(), RangeBudget { keys_max: limits::READ_TXN_KEYS_MAX, bytes_max });

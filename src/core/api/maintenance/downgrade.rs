@@ -30,7 +30,11 @@ pub(crate) async fn downgrade(
     server.linearizable().await?;
     let members = server.state.members.read().clone();
     let (major, minor) = members.cluster_version().and_then(parse_version).unwrap_or_default();
+    let is_3_5 = server.state.is_etcd_mode_before("3.6");
     let change = if action == DowngradeAction::Cancel {
+        if is_3_5 && members.downgrade().is_none() {
+            return Err(Status::failed_precondition("etcdserver: no inflight downgrade job"));
+        }
         members.downgrade().map(|_| DowngradeInfoSetRequest::default())
     } else {
         let target = parse_version(&request.version).ok_or(ApiError::DowngradeVersionFormat)?;
@@ -47,7 +51,8 @@ pub(crate) async fn downgrade(
         check_upgraded(server)?;
         audited::propose(server, credentials, caller, Command::Downgrade(change)).await?;
     }
-    Ok(DowngradeResponse { header: server.header_at(0), version: format!("{major}.{minor}") })
+    let version = if is_3_5 { format!("{major}.{minor}.0") } else { format!("{major}.{minor}") };
+    Ok(DowngradeResponse { header: server.header_at(0), version })
 }
 
 /// Parses `X.Y` or `X.Y.Z`.

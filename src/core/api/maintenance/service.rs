@@ -14,13 +14,14 @@ use crate::{
     api::grpc::{
         audited,
         blocking::run_blocking,
-        credentials::accept_request,
+        credentials::{RequestCredentials, accept_request},
         error::{ApiError, read_result, unexpected_reply},
+        older_versions::maintenance_refusal,
     },
     background::spawn_task,
     clock::now,
     limits,
-    security::audit::Change,
+    security::audit::{Caller, Change},
     server::ServerHandle,
 };
 use quorate_state::{
@@ -41,6 +42,11 @@ pub(crate) struct MaintenanceService {
 impl MaintenanceService {
     pub(crate) fn new(server: ServerHandle) -> Self {
         Self { server }
+    }
+
+    /// Checks the caller of a method that reads or rewrites all data.
+    async fn require_root(&self, credentials: &RequestCredentials) -> Result<Caller, Status> {
+        credentials.require_root(&self.server).await.map_err(|status| maintenance_refusal(&self.server, status))
     }
 }
 
@@ -136,13 +142,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let defragmenting = async move {
             spawn_task(defragment(server)).await.map_err(|_| Status::unavailable("quorate: the member is stopping"))?
         };
-        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), defragmenting).await?;
+        audited::run(&self.server, &credentials, change, self.require_root(&credentials), defragmenting).await?;
         Ok(Response::new(DefragmentResponse { header: None }))
     }
 
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         let (credentials, HashRequest {}) = accept_request(&self.server, request)?;
-        credentials.require_root(&self.server).await?;
+        self.require_root(&credentials).await?;
         let server = self.server.clone();
         let hash = run_blocking(move || {
             let _timer = server.metrics.hash_duration.start_timer();
@@ -154,11 +160,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
 
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
-        credentials.require_root(&self.server).await?;
+        self.require_root(&credentials).await?;
         let server = self.server.clone();
+        let reports_revision = !server.state.is_etcd_mode_before("3.6");
+        let shown = |revision| if reports_revision { revision } else { 0 };
         if let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await {
             let header = server.header_at(0);
-            return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: revision }));
+            return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: shown(revision) }));
         }
         let hash = run_blocking(move || {
             let _timer = server.metrics.hash_rev_duration.start_timer();
@@ -169,7 +177,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             header: self.server.header_at(hash.current_revision),
             hash: hash.hash,
             compact_revision: hash.compact_revision,
-            hash_revision: hash.revision,
+            hash_revision: shown(hash.revision),
         }))
     }
 
@@ -177,7 +185,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
 
     async fn snapshot(&self, request: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
-        credentials.require_root(&self.server).await?;
+        self.require_root(&credentials).await?;
         Ok(Response::new(snapshot::send_snapshot(&self.server).await?))
     }
 

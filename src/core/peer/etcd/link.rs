@@ -2,10 +2,13 @@
 //!
 //! As between members of Quorate, each peer has a task for each route. It sends the messages of its
 //! queue, and reads one of etcd's two streams. etcd counts a peer as active only while both are open.
+//!
+//! While this member cannot connect to the peer, [`send_without_link`] takes the messages of the queue.
 
 use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures_util::{TryStreamExt, stream};
 use http::{Method, StatusCode, header::CONTENT_TYPE, request};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -14,6 +17,7 @@ use prost::Message;
 use quorate_proto::peer as wire;
 use tokio::{
     sync::mpsc,
+    task::AbortHandle,
     time::{sleep, timeout},
 };
 use tokio_stream::StreamExt;
@@ -25,6 +29,7 @@ use super::{
     codec::{RaftMessage, StreamDecoder, StreamKind},
 };
 use crate::{
+    background::spawn_task,
     etcd_releases::check_etcd_release,
     peer::{
         connectivity::Side,
@@ -42,6 +47,10 @@ use crate::{
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Batches of frames that may wait for a stream's connection. Further messages wait in the queue.
 const FRAMES_QUEUED_MAX: usize = 2;
+/// Messages of one route that are posted at the same time. Each takes a round trip.
+const POSTS_AT_ONCE: usize = 8;
+/// A posted message is given up if it moves more slowly than this, after [`SILENCE_MAX`].
+const POST_BYTES_PER_SEC_MIN: usize = 16 * 1024;
 
 /// The streams over which a member of etcd reads this member's messages.
 #[derive(Default)]
@@ -116,7 +125,7 @@ impl EtcdLink<'_> {
     pub(in crate::peer) async fn run(&self, route: Route, outgoing: Outgoing) -> String {
         let Err(reason) = tokio::select! {
             ended = self.receive(route) => ended,
-            ended = self.send(outgoing) => ended,
+            ended = send(self.peer, self.inbound, outgoing, Some(self)) => ended,
         };
         reason
     }
@@ -182,37 +191,56 @@ impl EtcdLink<'_> {
         }
     }
 
-    async fn send(&self, mut outgoing: Outgoing) -> Result<Infallible, String> {
-        while let Some(batch) = outgoing.next().await {
-            if let Err(reason) = self.send_batch(batch).await {
-                debug!(peer = %format_args!("{:x}", self.peer.id), reason, "messages to a peer were lost");
-                self.inbound.unreachable(self.peer.id);
-            }
-        }
-        Err("the link was closed".into())
-    }
-
-    async fn send_batch(&self, batch: wire::Batch) -> Result<(), String> {
-        let messages = batch.messages.into_iter().map(RaftMessage::of).collect::<Option<Vec<_>>>();
-        let (appends, others): (Vec<_>, Vec<_>) =
-            messages.ok_or("etcd does not know an entry")?.into_iter().partition(|message| message.kind == APPEND);
-        for (kind, messages) in [(StreamKind::Message, others), (StreamKind::Append, appends)] {
-            match self.peer.streams.get(kind).filter(|_| !messages.is_empty()) {
-                Some(stream) => self.peer.streams.write(kind, &stream, kind.frames(&messages)).await?,
-                None => {
-                    for message in messages {
-                        self.post(message).await?;
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
     async fn post(&self, message: RaftMessage) -> Result<(), String> {
         let request = self.request(Method::POST, "/raft")?.header(CONTENT_TYPE, "application/protobuf");
-        let response =
-            timeout(SILENCE_MAX, self.client.call(request, message.encode_to_vec())).await.map_err(|_| "no answer in time")??;
+        let body = message.encode_to_vec();
+        let limit = SILENCE_MAX + Duration::from_secs((body.len() / POST_BYTES_PER_SEC_MIN) as u64);
+        let response = timeout(limit, self.client.call(request, body)).await.map_err(|_| "no answer in time")??;
         if response.status().is_success() { Ok(()) } else { Err(refusal(&response)) }
     }
+}
+
+/// Starts a task that sends messages over the peer's streams whenever this member has no link to it. The caller
+/// aborts the task when the stream of this kind ends.
+///
+/// As in etcd, such a peer does not count as connected: it can get no snapshot, and answer no call.
+pub(super) fn send_without_link(peer: Arc<Peer>, kind: StreamKind, inbound: Arc<dyn Inbound>) -> AbortHandle {
+    let route = if kind == StreamKind::Message { Route::Control } else { Route::Replicate };
+    let outgoing = peer.attach_stream_of_etcd(route);
+    spawn_task(async move { send(&peer, &*inbound, outgoing, None).await }).abort_handle()
+}
+
+/// Sends messages until the queue passes to another stream.
+async fn send(
+    peer: &Peer,
+    inbound: &dyn Inbound,
+    mut outgoing: Outgoing,
+    link: Option<&EtcdLink<'_>>,
+) -> Result<Infallible, String> {
+    while let Some(batch) = outgoing.next().await {
+        if let Err(reason) = send_batch(peer, batch, link).await {
+            debug!(peer = %format_args!("{:x}", peer.id), reason, "messages to a peer were lost");
+            inbound.unreachable(peer.id);
+        }
+    }
+    Err("the link was closed".into())
+}
+
+/// Writes messages to the peer's streams. Those without a stream are posted over the link.
+async fn send_batch(peer: &Peer, batch: wire::Batch, link: Option<&EtcdLink<'_>>) -> Result<(), String> {
+    let messages = batch.messages.into_iter().map(RaftMessage::of).collect::<Option<Vec<_>>>();
+    let (appends, others): (Vec<_>, Vec<_>) =
+        messages.ok_or("etcd does not know an entry")?.into_iter().partition(|message| message.kind == APPEND);
+    for (kind, messages) in [(StreamKind::Message, others), (StreamKind::Append, appends)] {
+        if messages.is_empty() {
+            continue;
+        }
+        if let Some(stream) = peer.streams.get(kind) {
+            peer.streams.write(kind, &stream, kind.frames(&messages)).await?;
+        } else {
+            let link = link.ok_or("the peer has no open stream")?;
+            stream::iter(messages).map(Ok).try_for_each_concurrent(POSTS_AT_ONCE, |message| link.post(message)).await?;
+        }
+    }
+    Ok(())
 }

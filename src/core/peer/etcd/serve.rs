@@ -21,6 +21,7 @@ use super::{
     calls::{HashResponse, PROMOTE_REFUSALS, Revision, TimeToLiveRequest, TimeToLiveResponse},
     client::{CLUSTER_ID, full, hex_header},
     codec::{RaftMessage, StreamKind},
+    link::send_without_link,
     snapshot,
 };
 use crate::{
@@ -132,19 +133,26 @@ impl EtcdService {
         if hex_header(&head.headers, "x-raft-to") != Some(self.ids.member_id) {
             return Err((StatusCode::PRECONDITION_FAILED, "to field mismatch".into()));
         }
+        let version = head.headers.get("x-server-version").and_then(|version| version.to_str().ok());
+        if !version.is_some_and(is_supported_etcd) {
+            return Err((StatusCode::PRECONDITION_FAILED, "incompatible version".into()));
+        }
         let peer = self.outbox.as_ref().and_then(|outbox| outbox.peer(from));
-        let frames = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?.streams.open(kind);
+        let peer = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?;
+        let frames = peer.streams.open(kind);
+        let sending = scopeguard::guard(send_without_link(peer, kind, Arc::clone(&self.inbound)), |task| task.abort());
         let busy = head.extensions.get::<LongRequests>().map(LongRequests::begin);
-        let frames = stream::unfold((frames, self.clone(), busy), move |(mut frames, mut service, busy)| async move {
-            let next = tokio::select! {
-                // Messages that are queued, such as those that hand leadership over, are still sent.
-                biased;
-                next = timeout(KEEP_ALIVE_INTERVAL, frames.recv()) => next,
-                _ = service.stopping.wait_for(|stopping| *stopping) => return None,
-            };
-            let next = next.unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
-            Some((next, (frames, service, busy)))
-        });
+        let frames =
+            stream::unfold((frames, self.clone(), (sending, busy)), move |(mut frames, mut service, guards)| async move {
+                let next = tokio::select! {
+                    // Messages that are queued, such as those that hand leadership over, are still sent.
+                    biased;
+                    next = timeout(KEEP_ALIVE_INTERVAL, frames.recv()) => next,
+                    _ = service.stopping.wait_for(|stopping| *stopping) => return None,
+                };
+                let next = next.unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
+                Some((next, (frames, service, guards)))
+            });
         let frames = stream::iter([kind.keep_alive()]).chain(frames);
         Ok(Body::new(StreamBody::new(frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))))))
     }

@@ -5,7 +5,7 @@
 //!
 //! Such a hash reads all data. So a database above 128 MiB computes it only about once in as many
 //! revisions as it has pages of 4 KiB. At the compactions in between it hashes the compacted
-//! changes, which HashKV does not use.
+//! changes, which HashKV does not use. In etcd mode each compaction hashes all data, as in etcd.
 //!
 //! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
 //! that compaction waits for the hash, because changes under an open view would make the file grow.
@@ -124,7 +124,7 @@ impl CompactHashes {
             tracing::warn!(%error, revision, "no hash of a compacted revision");
             return;
         }
-        let is_full = is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let is_full = is_etcd_mode || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
         let hash = match (is_full, is_etcd_mode) {
             (false, _) => hash_changes_in,
             (true, true) => hash_compaction_as_etcd,

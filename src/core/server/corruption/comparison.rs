@@ -1,4 +1,7 @@
 //! Compares the hashes of all members. A hash that a quorum has is right, whichever member leads.
+//!
+//! A member of etcd applies no write while it hashes. So above [`ETCD_HASH_BYTES_MAX`], it is asked only for the
+//! hashes that it has kept from its compactions, unless a flag requests a comparison of all data.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -7,6 +10,7 @@ use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
 
 use super::hashes::hash_here;
 use crate::{
+    limits::ETCD_HASH_BYTES_MAX,
     peer::{HashLink, HashScope},
     server::handle::ServerHandle,
 };
@@ -17,11 +21,8 @@ use quorate_storage::backend::DAMAGE_REMEDY;
 const REVISIONS_AT_START: i64 = 1000;
 const AT_START_WITHIN: Duration = Duration::from_millis(500);
 
-/// etcd hashes only all its data, and applies no writes meanwhile. So a starting member waits this long for
-/// it, and later comparisons take at most one in this many parts of the time.
+/// How long a starting member waits for hashes of all data, the only kind that etcd has.
 const WHOLE_AT_START_WITHIN: Duration = Duration::from_secs(10);
-const WHOLE_HASHES_PART: u32 = 1000;
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// The reason why a member stops whose hash is not that of a quorum.
 pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
@@ -102,17 +103,11 @@ impl Comparison {
         if has_changes_of_etcd {
             checked -= REVISIONS_AT_START;
         }
-        let (mut previous, mut pause) = (checked, interval);
+        let mut previous = checked;
         loop {
-            self.server.clock.sleep(pause).await;
-            let began = self.server.clock.now();
+            self.server.clock.sleep(interval).await;
             let (current, compact) = (store.current_revision(), store.compact_revision());
             let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
-            pause = if self.has_etcd() {
-                interval.max((self.server.clock.now() - began) * WHOLE_HASHES_PART).min(PAUSE_MAX)
-            } else {
-                interval
-            };
             has_changes_of_etcd &= !is_checked && self.is_responsible();
             if !has_changes_of_etcd {
                 // A new leader repeats the last interval, which its predecessor may have missed.
@@ -120,14 +115,24 @@ impl Comparison {
             }
             previous = current;
             if self.is_responsible() && compact != compaction {
-                tracing::info!(revision = compact, "starting compact hash check");
-                if self.check(HashScope::Compaction(compact)).await {
-                    tracing::info!(revision = compact, "successfully checked hash on whole cluster");
+                // If etcd has kept no hash of its last compaction, it hashes all data instead. For an
+                // earlier compaction it refuses. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
+                if !self.has_etcd() {
+                    self.check_compaction(compact).await;
+                } else if self.server.compact_hashes.get_full(compaction).await.is_some() {
+                    self.check_compaction(compaction).await;
                 }
-                tracing::info!(revision = compact, "finished compaction hash check");
                 compaction = compact;
             }
         }
+    }
+
+    async fn check_compaction(&self, revision: i64) {
+        tracing::info!(revision, "starting compact hash check");
+        if self.check(HashScope::Compaction(revision)).await {
+            tracing::info!(revision, "successfully checked hash on whole cluster");
+        }
+        tracing::info!(revision, "finished compaction hash check");
     }
 
     /// Compares all data while this member is responsible. It never returns.
@@ -135,7 +140,8 @@ impl Comparison {
         tracing::info!(?interval, "enabled corruption checking");
         loop {
             self.server.clock.sleep(interval).await;
-            if self.is_responsible() {
+            // As in a cluster of etcd, only the leader makes its members hash.
+            if self.is_responsible() && (self.server.is_leader() || !self.has_etcd()) {
                 let agree = self.check(HashScope::History(self.server.state.store.current_revision())).await;
                 tracing::info!(agree, "finished peer corruption check");
             }
@@ -152,9 +158,10 @@ impl Comparison {
     }
 
     /// Returns the smallest scope that has the changes after `revision`, and that all members can hash.
+    /// If there is too much data for that, the scope leaves out the members of etcd.
     fn changes_after(&self, revision: i64) -> HashScope {
         let store = &self.server.state.store;
-        if self.has_etcd() {
+        if self.has_etcd() && self.server.flush.disk_sizes().charged <= ETCD_HASH_BYTES_MAX {
             return HashScope::History(store.current_revision());
         }
         HashScope::Changes { after: revision.max(store.compact_revision()).max(0), to: store.current_revision() }
@@ -203,6 +210,12 @@ impl Comparison {
         let mut members = self.server.members();
         let voters = members.iter().filter(|member| !member.is_learner).count();
         members.retain(|member| !self.server.state.alarms.read().has(AlarmKind::Damaged, member.id));
+        if matches!(scope, HashScope::Changes { .. }) && self.has_etcd() {
+            members.retain(|member| !self.server.transport.runs_etcd(member.id));
+            if members.iter().filter(|member| !member.is_learner).count() < quorum(voters) {
+                return Verdict::Unknown;
+            }
+        }
         let answers = join_all(members.into_iter().map(|member| self.ask(member.id, !member.is_learner, scope))).await;
         judge(&answers.into_iter().flatten().collect::<Vec<_>>(), voters)
     }

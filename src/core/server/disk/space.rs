@@ -99,10 +99,12 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
 }
 
 /// Returns the ids of this member's alarm and, on the leader, of the alarms of absent members.
-/// Alarms with other ids belong to operators.
+/// Alarms with other ids belong to operators. So do those of etcd's members, whose files this member cannot measure.
 fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
     let mut ids: Vec<_> =
         server.state.alarms.read().iter().filter(|(kind, _)| *kind == AlarmKind::NoSpace).map(|(_, id)| id).collect();
+    let of_etcd = server.possible_etcd_members();
+    ids.retain(|id| of_etcd.iter().all(|member| member.id != *id));
     let members = server.state.members.read();
     let is_absent = |id| members.is_removed(id) || members.get(id).is_some() && server.transport.active_since(id).is_none();
     ids.retain(|id| *id == server.identity.member_id || server.is_leader() && is_absent(*id));

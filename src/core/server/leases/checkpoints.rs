@@ -2,6 +2,9 @@
 //!
 //! Without them, each new leader would begin with the full time to live. A renewal clears the
 //! checkpoint of its lease.
+//!
+//! Without its gate `LeaseCheckpoint`, etcd clears no checkpoint, and renews a lease only for that time ever
+//! after. So in etcd mode, checkpoints need the gate. Source: etcd 3.7, `Renew` in `server/lease/lessor.go`.
 
 use std::time::Duration;
 
@@ -19,9 +22,6 @@ const CHECKPOINTS_PER_ENTRY: usize = 1000;
 
 /// Writes checkpoints while this member leads.
 pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
-    if !server.limits.lease_checkpoints {
-        return;
-    }
     let mut ticks = server.clock.ticker(CHECKPOINT_INTERVAL);
     ticks.tick().await;
     loop {
@@ -32,6 +32,9 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
+    if !server.limits.lease_checkpoints.unwrap_or_else(|| !server.state.is_etcd_mode()) {
+        return;
+    }
     let mut last = None;
     while server.leases.is_leading() {
         let ids = read_lessor(server, None, move |all| all.after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect());
@@ -73,10 +76,31 @@ mod tests {
     use super::*;
     use crate::{
         clock::Clock,
-        server::{consensus::mailbox::Inbox, testing::isolated_server},
+        server::{
+            consensus::mailbox::Inbox,
+            testing::{isolated_parts, isolated_server},
+        },
     };
-    use quorate_state::apply::Proposal;
+    use quorate_state::{apply::Proposal, membership::Membership};
     use quorate_storage::backend::Generation;
+
+    /// Regression: after this member had led, etcd renewed a lease of 700 s for only 400 s.
+    #[test]
+    fn checkpoints_in_etcd_mode_need_the_gate() {
+        for (gate, is_etcd_mode, is_written) in [(None, true, false), (Some(true), true, true), (Some(false), false, false)] {
+            let mut parts = isolated_parts(Duration::from_secs(60), Clock::System);
+            parts.limits.lease_checkpoints = gate;
+            let server = ServerHandle::new(parts);
+            if is_etcd_mode {
+                server.state.enter_etcd_mode(&Membership::default());
+            }
+            assert!(server.state.lessor.write().grant(1, 700, &Generation::default()));
+            server.leases.leadership(1, true);
+            server.leases.applied(1, &[], Clock::System.now());
+            let waits_for_proposal = write_checkpoints(&server).now_or_never().is_none();
+            assert_eq!(waits_for_proposal, is_written, "gate {gate:?}, etcd mode {is_etcd_mode}");
+        }
+    }
 
     #[test]
     fn only_long_leases_get_a_checkpoint() {

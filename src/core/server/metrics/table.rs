@@ -254,8 +254,8 @@ impl Metrics {
         for (name, is_on) in [
             ("CompactHashCheck", config.hash_check_interval.is_some()),
             ("InitialCorruptCheck", config.initial_corrupt_check),
-            ("LeaseCheckpoint", config.lease_checkpoint),
-            ("LeaseCheckpointPersist", config.lease_checkpoint),
+            ("LeaseCheckpoint", config.lease_checkpoint.unwrap_or(true)),
+            ("LeaseCheckpointPersist", config.lease_checkpoint.unwrap_or(true)),
             ("PriorityRequest", true),
         ] {
             self.feature_enabled.with_label_values(&[name, "ALPHA"]).set(i64::from(is_on));

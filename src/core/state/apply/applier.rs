@@ -140,7 +140,7 @@ impl Applier {
                 let before = self.state.store.current_revision();
                 let mut done = self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
                 if done.outcome.is_err()
-                    && self.is_etcd_mode_before("3.7")
+                    && self.state.is_etcd_mode_before("3.7")
                     && let Some(writes) = proposal.command.without_ranges()
                 {
                     done = self.command(&writes, &proposal.author, entry, &mut reads)?;
@@ -168,11 +168,6 @@ impl Applier {
         self.disk.close();
     }
 
-    fn is_etcd_mode_before(&self, version: &str) -> bool {
-        let members = self.state.members.read();
-        members.is_etcd_mode() && members.is_before(version)
-    }
-
     fn check_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         match command {
             Command::LeaseRevoke(revoke) if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) => {
@@ -180,7 +175,7 @@ impl Applier {
             }
             Command::Txn(txn) if self.state.auth.is_enabled() && self.state.is_etcd_mode() => {
                 self.state.check_command_permission(author, command, &self.state.lessor)?;
-                let orders_ends = !self.is_etcd_mode_before("3.7");
+                let orders_ends = !self.state.is_etcd_mode_before("3.7");
                 Ok(self.state.auth.read().check_reversed_ranges(author, txn, orders_ends)?)
             }
             _ => self.state.check_command_permission(author, command, &self.state.lessor),
@@ -323,6 +318,7 @@ impl Applier {
     }
 
     fn txn(&mut self, request: &TxnRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+        reads.keys_have_leases = self.state.keys_have_leases();
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
         let checked = match txn::check_txn(&txn, &self.state.store, &lessor, request)? {

@@ -36,6 +36,7 @@ pub fn range_options(request: &RangeRequest) -> RangeOptions {
         descend: request.sort_order() == SortOrder::Descend,
         unordered: request.sort_order() == SortOrder::None,
         keys_only: request.keys_only,
+        keys_have_leases: false,
         count_only: request.count_only,
         min_mod: request.min_mod_revision,
         max_mod: request.max_mod_revision,
@@ -114,6 +115,7 @@ pub(crate) fn delete_range(
 /// Reads a range at this point of a transaction, or at the requested revision.
 pub(crate) fn range(txn: &WriteTxn<'_>, request: &RangeRequest, reads: &mut Reads) -> Result<RangeReply> {
     let view: View = if request.revision > 0 { txn.view_at(request.revision) } else { txn.view() };
-    let found = reads.range(&view, &range_options(request))?;
+    let options = RangeOptions { keys_have_leases: reads.keys_have_leases, ..range_options(request) };
+    let found = reads.range(&view, &options)?;
     Ok(RangeReply { revision: txn.revision(), kvs: found.kvs, more: found.more, count: found.count })
 }

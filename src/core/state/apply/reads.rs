@@ -17,17 +17,19 @@ pub struct Reads {
     is_incomplete: bool,
     /// Bytes of records that were read.
     bytes: usize,
+    /// See [`RangeOptions::keys_have_leases`].
+    pub(super) keys_have_leases: bool,
 }
 
 impl Reads {
     /// Reads nothing, because no client of this member waits.
-    pub const NONE: Self = Self { left: None, is_incomplete: false, bytes: 0 };
+    pub const NONE: Self = Self { left: None, is_incomplete: false, bytes: 0, keys_have_leases: false };
     /// Reads everything that the command requests.
     pub const ALL: Self = Self::within(RangeBudget::UNLIMITED);
 
     /// Reads up to this limit. After that nothing more is read, and [`Self::is_incomplete`] returns true.
     pub const fn within(budget: RangeBudget) -> Self {
-        Self { left: Some(budget), is_incomplete: false, bytes: 0 }
+        Self { left: Some(budget), is_incomplete: false, bytes: 0, keys_have_leases: false }
     }
 
     /// Whether requested data is missing because the limit was exceeded.

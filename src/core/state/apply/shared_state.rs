@@ -91,6 +91,18 @@ impl SharedState {
         self.members.read().is_etcd_mode()
     }
 
+    /// Whether the cluster is in etcd mode, with a version below one such as `3.7`. Entries then have the effects
+    /// of that earlier version, and clients get its answers.
+    pub fn is_etcd_mode_before(&self, version: &str) -> bool {
+        let members = self.members.read();
+        members.is_etcd_mode() && members.is_before(version)
+    }
+
+    /// Whether a range with `keys_only` returns the leases of its keys, as it does up to etcd 3.6.
+    pub fn keys_have_leases(&self) -> bool {
+        self.is_etcd_mode_before("3.7")
+    }
+
     /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd cluster.
     pub fn enter_etcd_mode(&self, members: &Membership) {
         let (mut own, mut records, out) = (self.members.write(), self.tree.records.write(), self.generation());

@@ -13,6 +13,7 @@ use super::{
     kv,
     outcome::{OpReply, TxnReply},
     reads::Reads,
+    shared_state::SharedState,
 };
 use crate::prefix_quota::PlannedWrites;
 use quorate_storage::backend::Result;
@@ -165,12 +166,14 @@ fn run(
 /// Runs a read-only transaction on the current state, without replicating it. `None` if it reads
 /// more than `budget`.
 pub fn run_read_txn(
-    store: &MvccStore,
+    state: &SharedState,
     request: &TxnRequest,
     budget: RangeBudget,
 ) -> Result<std::result::Result<Option<TxnReply>, Refusal>> {
+    let store = &state.store;
     let ran = store.read_at(0, |_| {
         let mut reads = Reads::within(budget);
+        reads.keys_have_leases = state.keys_have_leases();
         // The transaction changes nothing, so leases are never needed.
         let mut lessor = Lessor::default();
         let mut disk = WriterDisk::default();

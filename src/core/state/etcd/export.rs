@@ -45,19 +45,21 @@ pub(super) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Adds all buckets to a file. Memory holds users, roles, members and alarms, but neither keys nor
 /// leases.
+///
+/// Leases get no checkpoint. By default etcd never clears one, and renews the lease only for that time.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
-    export_with(disk, file, &Rows::new())
+    export_with(disk, file, &Rows::new(), false)
 }
 
-/// Like [`export`], with the cluster version. It is for a member that continues as an etcd.
+/// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that continues as an etcd.
 pub fn export_member(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     let members = Membership::load(disk)?;
     let version = members.cluster_version().map(|version| (CLUSTER_VERSION.to_vec(), version.into()));
     let downgrade = |target: &str| (DOWNGRADE.to_vec(), json(&Downgrade { target_version: target.to_owned(), enabled: true }));
-    export_with(disk, file, &version.into_iter().chain(members.downgrade().map(downgrade)).collect())
+    export_with(disk, file, &version.into_iter().chain(members.downgrade().map(downgrade)).collect(), true)
 }
 
-fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows) -> Result<()> {
+fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows, with_checkpoints: bool) -> Result<()> {
     let membership = Membership::load(disk)?;
     write_rows(file, ALARM, &alarms(disk)?)?;
     write_rows(file, AUTH, &auth(disk)?)?;
@@ -76,6 +78,7 @@ fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows) -
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
         let lease = lease(key, value).ok_or_else(|| damaged(Table::Lease, key))?;
+        let lease = if with_checkpoints { lease } else { LeaseRow { remaining_secs: 0, ..lease } };
         file.row(key, &lease.encode_to_vec())?;
     }
     write_rows(file, MEMBERS, &membership.iter().map(|member| (hex(member.id), member.to_json())).collect())?;

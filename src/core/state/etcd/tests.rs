@@ -15,7 +15,7 @@ use crate::{
     prefix_quota::PrefixQuotas,
 };
 use quorate_storage::{
-    backend::{Backend, Durable, DurableRead, Table},
+    backend::{Backend, Durable, DurableRead, Table, table::lease_key},
     bbolt::{Buckets, Database, measure, write},
     revision::Revision,
 };
@@ -103,6 +103,16 @@ fn exceeded_prefix_quota_is_counted_again_and_refuses_only_growth() {
     assert!(quotas.iter().all(|quota| quota.bytes > quota.bytes_max));
     let allows = |size| quotas.check(&open(), || [(key.clone(), size)].into(), &[]).unwrap().is_ok();
     assert_eq!([None, Some(0), Some(10_000_000)].map(allows), [true, true, false]);
+}
+
+/// Regression: etcd took the checkpoint from the backup, and renewed the lease only for that time.
+#[test]
+fn backup_has_no_checkpoints_of_leases() {
+    let store = imported(&unpacked(PLAIN));
+    let times = [700_i64.to_le_bytes(), 400_i64.to_le_bytes()].concat();
+    store.commit(&mut |batch| batch.put(Table::Lease, &lease_key(7), &times)).unwrap();
+    let restored = imported(&exported(store.as_ref()));
+    assert_eq!(Lessor::load(restored.read().unwrap().as_ref()).unwrap().get(7).unwrap().seconds_left(), 700);
 }
 
 /// etcd → our tables → etcd's format → our tables.

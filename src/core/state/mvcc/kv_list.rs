@@ -41,10 +41,9 @@ impl KvList {
         unpack_record_to(disk, revision.record_key(false).as_ref(), stored, self.begin(unpacked_len(stored)))
     }
 
-    /// Appends the record for `keys_only`, made from the index alone. It has no value and, as in etcd
-    /// 3.7, no lease.
-    pub(super) fn push_key(&mut self, key: &[u8], found: &Found) {
-        let version = Version { lease: 0, ..found.version };
+    /// Appends the record for `keys_only`, made from the index alone. It has no value.
+    pub(super) fn push_key(&mut self, key: &[u8], found: &Found, with_lease: bool) {
+        let version = if with_lease { found.version } else { Version { lease: 0, ..found.version } };
         write_record(self.begin(record_len(key, &[], found.revision, &version)), key, &[], found.revision, &version);
     }
 

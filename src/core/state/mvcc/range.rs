@@ -39,6 +39,8 @@ pub struct RangeOptions {
     /// `server/etcdserver/txn/range.go`.
     pub unordered: bool,
     pub keys_only: bool,
+    /// With `keys_only`, each key has its lease. etcd 3.7 leaves it out, unless the keys are sorted by value.
+    pub keys_have_leases: bool,
     pub count_only: bool,
     /// These four are inclusive bounds for the revisions of the returned keys. 0 means no bound.
     pub min_mod: i64,
@@ -57,6 +59,7 @@ impl RangeOptions {
             descend: false,
             unordered: true,
             keys_only: false,
+            keys_have_leases: false,
             count_only: false,
             min_mod: 0,
             max_mod: 0,
@@ -68,7 +71,7 @@ impl RangeOptions {
     /// Appends the record of a version to a reply, without its value if only keys were requested.
     pub fn show(&self, view: &View, key: &[u8], found: &Found, kvs: &mut KvList) -> Result<()> {
         if self.keys_only {
-            kvs.push_key(key, found);
+            kvs.push_key(key, found, self.keys_have_leases);
         } else {
             kvs.push(&view.record_in_place(found)?);
         }
@@ -164,7 +167,7 @@ pub fn run_range_if(
         return by_value(view, options, &keys, limit, (result, budget), admit);
     }
     if options.keys_only || options.count_only {
-        keys.iter().for_each(|(key, found)| result.kvs.push_key(key, found));
+        keys.iter().for_each(|(key, found)| result.kvs.push_key(key, found, options.keys_have_leases));
         let bytes = result.kvs.frames().len();
         return Ok((budget.take_bytes(bytes) && admit(ResultSize::Exactly(bytes)) != Admission::Refused).then_some(result));
     }
@@ -220,7 +223,7 @@ fn select(
             if !(options.keys_only && options.natural_order()) {
                 keys.push((if options.keys_only { Bytes::copy_from_slice(key) } else { Bytes::new() }, found.clone()));
             } else if kept <= limit {
-                result.kvs.push_key(key, found);
+                result.kvs.push_key(key, found, options.keys_have_leases);
             }
             if kept > limit && stops_at_limit {
                 rest = Some(options.range.starting_at(successor(key)));
