@@ -206,9 +206,10 @@ impl auth_server::Auth for AuthService {
     async fn role_get(&self, request: Request<AuthRoleGetRequest>) -> Result<Response<AuthRoleGetResponse>, Status> {
         let (credentials, AuthRoleGetRequest { role: name }) = accept_request(&self.server, request)?;
         let check = |store: &AuthStore, author: &Author| store.check_role_get(author, &name);
+        let shows_full_access = name == ROOT && !self.server.state.is_etcd_mode_before("3.6");
         let read = |store: &AuthStore| {
             let role = store.role(&name).ok_or(AuthRefusal::RoleNotFound)?;
-            Ok(if name == ROOT { vec![full_access()] } else { role.key_permission.clone() })
+            Ok(if shows_full_access { vec![full_access()] } else { role.key_permission.clone() })
         };
         let (header, perm) = self.read_store(&credentials, check, read).await?;
         Ok(Response::new(AuthRoleGetResponse { header, perm }))

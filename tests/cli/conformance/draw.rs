@@ -15,6 +15,8 @@ pub struct Draw {
     pub revision: i64,
     /// The last compact revision.
     pub compact: i64,
+    /// Whether ranges may have unknown sort options, which etcd 3.5 does not check.
+    pub has_unknown_sorts: bool,
     keys: Vec<Vec<u8>>,
 }
 
@@ -42,7 +44,7 @@ impl Draw {
         let mut keys: Vec<Vec<u8>> = short.iter().map(|key| key.to_vec()).collect();
         let (long, longer) = (vec![b'L'; 600], vec![b'M'; 3000]);
         keys.extend([long.clone(), [&long[..], b"x"].concat(), longer.clone(), [&longer[..], b"\x00"].concat()]);
-        Self { random: GoRand::new(seed), revision: 1, compact: 0, keys }
+        Self { random: GoRand::new(seed), revision: 1, compact: 0, has_unknown_sorts: true, keys }
     }
 
     /// Returns true with a probability of `percent`.
@@ -116,10 +118,10 @@ impl Draw {
         if self.percent(35) {
             request.sort_order = self.random.int(3) as i32;
             request.sort_target = self.pick(&[0, 0, 3]);
-            if self.percent(5) {
+            if self.percent(5) && self.has_unknown_sorts {
                 request.sort_order = 7;
             }
-            if self.percent(5) {
+            if self.percent(5) && self.has_unknown_sorts {
                 request.sort_target = 9;
             }
         }

@@ -61,13 +61,16 @@ async fn generated_requests_get_the_answers_of_the_cluster_version() {
     let seed = env_number("QUORATE_TEST_ANSWERS_SEED").unwrap_or(1).cast_signed();
     let modes = [(Mode::Kv, 400), (Mode::Txn, 400), (Mode::Lease, 400), (Mode::Auth, 600), (Mode::Misc, 100), (Mode::Watch, 100)];
     let mut differences = Vec::new();
-    for release in ETCD_RELEASES {
+    // The recordings of `tests/cli` have the answers of the newest release.
+    for release in ETCD_RELEASES.into_iter().take(2) {
         for (mode, steps) in modes {
             let (theirs, ours) = tokio::join!(real(release), replaced(release));
             let mut reference = Driver::new(seed, &theirs.members[0], None).await;
+            reference.draw.has_unknown_sorts = release != ETCD_RELEASES[0];
             reference.run(mode, steps).await;
             let expected = reference.finish("etcd");
             let mut tested = Driver::new(seed, &ours.members[0], Some(expected.clone())).await;
+            tested.draw.has_unknown_sorts = release != ETCD_RELEASES[0];
             tested.run(mode, steps).await;
             for (step, expected) in tested.steps.iter().zip(&expected) {
                 if of_cluster(step) != of_cluster(expected) {

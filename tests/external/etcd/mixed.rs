@@ -362,7 +362,9 @@ async fn generated_requests_have_the_same_effect_on_both_kinds() {
     for (seed, release) in (1..).zip(ETCD_RELEASES) {
         for (mode, via) in [Mode::Kv, Mode::Txn, Mode::Lease, Mode::Auth].into_iter().flat_map(|mode| [(mode, 0), (mode, 1)]) {
             let cluster = one_beside_two(release).await;
-            Driver::new(seed, &cluster.members[via], None).await.run(mode, 200).await;
+            let mut driver = Driver::new(seed, &cluster.members[via], None).await;
+            driver.draw.has_unknown_sorts = release != ETCD_RELEASES[0];
+            driver.run(mode, 200).await;
             // Up to 3.6, the member of etcd that was asked may differ from all others (etcd's issue 18667).
             let compared = [0, 2, 1].into_iter().take(if via == 1 && release != ETCD_RELEASES[2] { 2 } else { 3 });
             let hashes = hashes(compared.map(|i| &cluster.members[i]), 0).await;

@@ -92,19 +92,19 @@ fn member_behind_one_way_firewall_serves() {
 /// transfer began again.
 #[test]
 fn member_on_slow_link_catches_up() {
-    catching_up_over_a_slow_link(&TestNetwork::new(3));
+    catching_up_over_a_slow_link(&TestNetwork::new(3), 100_000, &[]);
 }
 
-pub fn catching_up_over_a_slow_link(network: &TestNetwork) {
+pub fn catching_up_over_a_slow_link(network: &TestNetwork, bytes_per_sec: u32, flags: &[&str]) {
     const VALUES: usize = 11;
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(network, 3, &[]).await;
+        let mut scenario = Scenario::start_by_address(network, 3, flags).await;
         scenario.cluster.members[2].kill();
         let value = vec![b'v'; 100_000];
         for i in 0..VALUES {
             scenario.put(0, &format!("k{i}"), &value).await;
         }
-        network.set_rule(Rule { bytes_per_sec: Some(100_000), ..Rule::default() }, |_, to| to == 2);
+        network.set_rule(Rule { bytes_per_sec: Some(bytes_per_sec), ..Rule::default() }, |_, to| to == 2);
         scenario.restart(2);
         scenario.step("m3 catches up over a slow link", &[0, 1]).await;
         // The load would need most of the bandwidth.
@@ -115,9 +115,10 @@ pub fn catching_up_over_a_slow_link(network: &TestNetwork) {
             Clients::try_to(&endpoint(2)).await?.kv.range(request.clone()).await.ok()?.into_inner().kvs.pop()
         })
         .await;
-        // Headers and the writes of the load add about a quarter.
+        // Headers and the writes of the load add about a quarter. A leader of etcd repeats its appends.
         let sent = network.bytes_sent_to(2);
-        assert!(sent < 3 * VALUES * value.len(), "{sent} bytes were sent, so transfers were repeated");
+        let etcd_leads = network.mix.is_some() && !scenario.cluster.members[0].runs_quorate();
+        assert!(etcd_leads || sent < 3 * VALUES * value.len(), "{sent} bytes were sent, so transfers were repeated");
         scenario.finish().await;
     });
 }

@@ -1,7 +1,5 @@
 //! The same conditions for clusters in which some members run etcd. Quorate must work wherever etcd would.
 
-use std::time::Duration;
-
 use super::{
     addresses,
     lab::{Mix, TestNetwork, endpoint},
@@ -40,9 +38,12 @@ fn five_members_are_partly_connected() {
     under_each_leader(5, [1, 2], links::partial_connections);
 }
 
+/// A leader of etcd must send each append within five seconds, also to etcd. So it gets a faster link.
 #[test]
 fn member_on_slow_link_catches_up() {
-    under_each_leader(3, [2, 1], links::catching_up_over_a_slow_link);
+    let keep_leader = ["--election-timeout=5000"];
+    links::catching_up_over_a_slow_link(&network(3, ETCD_RELEASES[2], vec![0]), 100_000, &keep_leader);
+    links::catching_up_over_a_slow_link(&network(3, ETCD_RELEASES[1], vec![2]), 400_000, &keep_leader);
 }
 
 #[test]
@@ -68,9 +69,9 @@ fn member_behind_one_way_firewall_serves() {
         network.run(async || {
             let mut scenario = Scenario::start_by_address(network, 3, &[]).await;
             for (what, is_inbound) in [("no member can connect to m3", true), ("m3 can connect to no member", false)] {
-                let slow = Rule { delay: Duration::from_millis(50), ..Rule::default() };
-                network.set_rule(slow, |_, _| true);
-                network.set_rule(Rule { refuses_peers: true, ..slow }, |from, to| 2 == if is_inbound { to } else { from });
+                network.set_rule(Rule { refuses_peers: true, ..Rule::default() }, |from, to| {
+                    2 == if is_inbound { to } else { from }
+                });
                 // The firewall does not end existing connections.
                 scenario.cluster.members[2].kill();
                 scenario.step("m3 is down", &[0, 1]).await;
@@ -78,6 +79,8 @@ fn member_behind_one_way_firewall_serves() {
                 scenario.step(what, &[0, 1, 2]).await;
                 scenario.lead(2).await;
                 scenario.step("m3 leads", &[0, 1, 2]).await;
+                // A leader of etcd that has no streams drops many messages, also that of a handover.
+                network.heal();
                 scenario.lead(0).await;
             }
             scenario.finish().await;

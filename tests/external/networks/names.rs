@@ -116,9 +116,12 @@ pub fn changed_dns_answers(network: &TestNetwork) {
         scenario.step("the name server is down", &[0, 1, 2]).await;
         scenario.cluster.members[1].kill();
         scenario.restart(1);
-        // etcd does not remember the addresses of names.
-        let serving: &[usize] = if network.mix.is_some() { &[0, 2] } else { &[0, 1, 2] };
-        scenario.step("m2 restarted without a name server", serving).await;
+        if network.mix.is_some() {
+            // etcd does not remember the addresses of names, so it has no connection with m2.
+            scenario.step_with_majority("m2 restarted without a name server").await;
+        } else {
+            scenario.step("m2 restarted without a name server", &[0, 1, 2]).await;
+        }
         let _server = serve_names(hosts).await;
         scenario.finish().await;
     });

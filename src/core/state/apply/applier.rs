@@ -323,6 +323,10 @@ impl Applier {
         let mut lessor = self.state.lessor.write();
         let checked = match txn::check_txn(&txn, &self.state.store, &lessor, request)? {
             Ok(checked) => checked,
+            Err(refusal) if self.state.is_etcd_mode_before("3.7") => {
+                let first = txn::first_refusal_of_older_etcd(&txn, &self.state, &lessor, request)?;
+                return Ok(Applied::refused(first.unwrap_or(refusal)));
+            }
             Err(refusal) => return Ok(Applied::refused(refusal)),
         };
         if let Err(refusal) = self.state.check_quotas(|| checked.planned_writes(request))? {

@@ -1,7 +1,7 @@
 //! Transactions: evaluates the compares, checks the operations of the chosen branch, then runs them
 //! in order in one revision.
 
-use quorate_proto::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request};
 
 use super::{
     super::{
@@ -71,6 +71,46 @@ pub fn check_txn(
     choose_branches(&mut Compares::new(&txn.view(), request), request, &mut path)?;
     let mut at = 0;
     Ok(check(txn, store, lessor, request, &path, &mut at)?.map(|()| CheckedTxn { path }))
+}
+
+/// Returns the refusal that etcd 3.5 or 3.6 reports first. They check the key of a put before its lease, and
+/// etcd 3.5 checks all puts before the ranges. Source: etcd 3.5, `server/etcdserver/apply.go`, and etcd 3.6,
+/// `server/etcdserver/txn/txn.go`.
+pub(super) fn first_refusal_of_older_etcd(
+    txn: &WriteTxn<'_>,
+    state: &SharedState,
+    lessor: &Lessor,
+    request: &TxnRequest,
+) -> Result<Option<Refusal>> {
+    let mut ops = Vec::new();
+    collect_chosen_ops(&mut Compares::new(&txn.view(), request), request, &mut ops)?;
+    if state.is_etcd_mode_before("3.6") {
+        ops.sort_by_key(|op| matches!(op, Request::RequestRange(_)));
+    }
+    for op in ops {
+        let verdict = match op {
+            Request::RequestRange(range) => check_range(txn, &state.store, range),
+            Request::RequestPut(put) => {
+                let of_key = kv::check_put(txn, lessor, &PutRequest { lease: 0, ..put.clone() })?;
+                of_key.and(kv::check_put(txn, lessor, put)?)
+            }
+            Request::RequestDeleteRange(_) | Request::RequestTxn(_) => Ok(()),
+        };
+        if let Err(refusal) = verdict {
+            return Ok(Some(refusal));
+        }
+    }
+    Ok(None)
+}
+
+fn collect_chosen_ops<'r>(compares: &mut Compares<'_>, request: &'r TxnRequest, ops: &mut Vec<&'r Request>) -> Result<()> {
+    for op in chosen_branch(request, compares.hold(&request.compare)?) {
+        match &op.request {
+            Some(Request::RequestTxn(nested)) => collect_chosen_ops(compares, nested, ops)?,
+            other => ops.extend(other),
+        }
+    }
+    Ok(())
 }
 
 fn choose_branches(compares: &mut Compares<'_>, request: &TxnRequest, path: &mut BranchPath) -> Result<()> {
