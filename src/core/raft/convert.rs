@@ -54,6 +54,12 @@ pub(super) enum InvalidMessage {
 /// `append_bytes_max` at most: the `raft` crate merges appends to a member without a limit.
 pub(super) fn to_wire(mut message: Message, append_bytes_max: u64, out: &mut Vec<wire::Message>) {
     let entries: Vec<Entry> = message.take_entries().into();
+    // After a rejection, the `raft` crate may add earlier entries to a waiting append that has none (`try_batching`
+    // in raft 0.7). etcd does not check that, and would acknowledge entries that it lacks. Raft sends them again.
+    let is_misplaced = |first: &Entry| first.index != message.index + 1;
+    if message.get_msg_type() == MessageType::MsgAppend && entries.first().is_some_and(is_misplaced) {
+        return;
+    }
     let snapshot = message.has_snapshot().then(|| wire_snapshot(message.get_snapshot()));
     let mut head = wire::Message {
         r#type: message.get_msg_type() as i32,

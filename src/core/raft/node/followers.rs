@@ -105,3 +105,49 @@ impl Node {
 fn carries_log_entries(message: &Message) -> bool {
     message.get_msg_type() == MessageType::MsgAppend && !message.entries.is_empty()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bytes::Bytes;
+    use quorate_proto::peer as wire;
+
+    use super::*;
+    use crate::{AppliedState, NodeOptions, bootstrap, memory_log::MemoryLog, recover, removed_leader_tests::settle};
+
+    /// Regression: a follower that ran etcd acknowledged entries that it lacked, and the leader counted them.
+    #[test]
+    fn entries_of_an_append_follow_its_index_after_a_rejection() {
+        let log = Arc::new(MemoryLog::default());
+        bootstrap(&*log, (1..=3).map(|id| (id, Bytes::new())).collect()).unwrap();
+        let state = recover(&*log, &AppliedState::default()).unwrap();
+        let mut node = Node::new(NodeOptions::for_tests(2), Arc::clone(&log) as _, &state, AppliedState::default());
+        settle(&mut node, &log);
+        node.raw.raft.become_candidate();
+        node.raw.raft.become_leader();
+        settle(&mut node, &log);
+        let term = node.raw.raft.term;
+        let response = |from, index| wire::Message {
+            r#type: MessageType::MsgAppendResponse as i32,
+            from,
+            to: 2,
+            term,
+            index,
+            ..Default::default()
+        };
+        let matched = node.raw.raft.raft_log.last_index();
+        node.step(response(1, matched));
+        node.step(response(3, matched));
+        settle(&mut node, &log);
+        node.propose(&["a".into(), "b".into()]).unwrap();
+        settle(&mut node, &log);
+
+        // The commit makes an append without entries wait for member 1, which then reports a gap.
+        node.step(response(3, matched + 2));
+        node.step(wire::Message { reject: true, reject_hint: matched, log_term: term, ..response(1, matched + 2) });
+        for message in settle(&mut node, &log) {
+            assert!(message.entries.first().is_none_or(|first| first.index == message.index + 1), "{message:?}");
+        }
+    }
+}
