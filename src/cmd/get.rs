@@ -16,7 +16,7 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_proto::mvccpb::KeyValue;
 use std::ffi::OsString;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 const NEEDS: &str = "get command needs one argument as key and an optional argument as range_end";
 
@@ -116,7 +116,10 @@ impl Args {
             return list.end();
         }
         let reply = if stream {
-            session.client.call(Retry::Idempotent, request, streamed).await?
+            session.client.call(Retry::Idempotent, request, streamed).await.map_err(|error| match error.code() {
+                Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
+                _ => error.into(),
+            })?
         } else {
             call!(session.client, Idempotent, kv.range(request)).await?
         };
@@ -146,8 +149,14 @@ impl Args {
         }
         let (key, range_end) = key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
         let (order, target) = (sort_order(&self.order)?, sort_target(&self.sort_by)?);
-        // Keys are stored in ascending order, and a request with a sort order cannot be streamed.
-        let order = if (order, target) == (SortOrder::Ascend, SortTarget::Key) { SortOrder::None } else { order };
+        let order = match (order, target) {
+            // Keys are stored in ascending order, and a request with a sort order cannot be streamed.
+            (SortOrder::None | SortOrder::Ascend, SortTarget::Key) => SortOrder::None,
+            // Without an order, servers apply the limit before they sort, and etcd 3.7.5 loses keys of
+            // a stream.
+            (SortOrder::None, _) => SortOrder::Ascend,
+            _ => order,
+        };
         Ok(RangeRequest {
             key,
             range_end,

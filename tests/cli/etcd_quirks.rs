@@ -26,22 +26,6 @@ async fn ranged(c: &mut Clients, request: RangeRequest) -> String {
     answer.kvs.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect()
 }
 
-/// Returns the keys of all chunks, each chunk followed by `|`, then `more` and `count`.
-async fn streamed(c: &mut Clients, request: RangeRequest) -> String {
-    let mut stream = c.kv.range_stream(request).await.unwrap().into_inner();
-    let (mut chunks, mut end) = (String::new(), String::new());
-    while let Some(answer) = stream.message().await.unwrap() {
-        let range = answer.range_response.unwrap();
-        for kv in &range.kvs {
-            chunks += &String::from_utf8_lossy(&kv.key).replace('k', "");
-            chunks += " ";
-        }
-        chunks += "|";
-        end = format!(" {} {}", range.more, range.count);
-    }
-    chunks + &end
-}
-
 #[tokio::test]
 async fn limit_applies_before_sorting_without_an_order() {
     let cluster = Cluster::single().await;
@@ -57,24 +41,16 @@ async fn limit_applies_before_sorting_without_an_order() {
             "one key more than the limit is read, and then sorted"
         );
         assert_eq!(ranged(&mut c, sorted(target, SortOrder::Ascend, 2)).await, "db");
-        assert_eq!(streamed(&mut c, sorted(target, SortOrder::None, 2)).await, "b c | true 3");
     }
     let filtered = RangeRequest { min_mod_revision: 1, ..sorted(SortTarget::Mod, SortOrder::None, 2) };
     assert_eq!(ranged(&mut c, filtered).await, "db");
 }
 
+/// etcd 3.7.5 accepts a sort target without an order, and then skips and repeats keys.
 #[tokio::test]
-async fn range_stream_sorts_each_chunk_separately() {
+async fn sorted_range_stream_is_refused() {
     let cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
-    for number in (0..40).rev() {
-        put(&mut c, format!("k{number:02}"), "v").await;
-    }
-    let mut chunks = async |limit| streamed(&mut c, sorted(SortTarget::Mod, SortOrder::None, limit)).await;
-    assert_eq!(chunks(9).await, "09 08 07 06 05 04 03 02 01 | true 47");
-    assert_eq!(chunks(12).await, "10 09 08 07 06 05 04 03 02 01 |04 03 | true 48");
-    let whole = chunks(0).await;
-    assert!(whole.starts_with("10 09 08 07 06 05 04 03 02 01 |22 21 20 19") && whole.ends_with("06 05 04 | false 66"), "{whole}");
+    let c = cluster.clients().await;
     let refused = async |order, target, min_mod_revision| {
         let request = RangeRequest { min_mod_revision, ..sorted(target, order, 0) };
         match c.kv.clone().range_stream(request).await {
@@ -85,6 +61,10 @@ async fn range_stream_sorts_each_chunk_separately() {
     for (order, target, min, text) in [
         (SortOrder::Descend, SortTarget::Key, 1, "RangeStream does not support custom sort orders"),
         (SortOrder::Ascend, SortTarget::Mod, 0, "RangeStream does not support custom sort orders"),
+        (SortOrder::None, SortTarget::Version, 0, "RangeStream does not support custom sort orders"),
+        (SortOrder::None, SortTarget::Create, 0, "RangeStream does not support custom sort orders"),
+        (SortOrder::None, SortTarget::Mod, 0, "RangeStream does not support custom sort orders"),
+        (SortOrder::None, SortTarget::Value, 0, "RangeStream does not support custom sort orders"),
         (SortOrder::None, SortTarget::Mod, 1, "RangeStream does not support revision filters"),
     ] {
         let status = refused(order, target, min).await;

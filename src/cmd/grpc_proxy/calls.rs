@@ -84,7 +84,11 @@ async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) ->
         "Watch" => return Ok(watch::serve(Arc::clone(proxy), call.clone(), requests)),
         "LeaseKeepAlive" => renewals::serve(Arc::clone(proxy), call.clone(), requests),
         "RangeStream" | "Snapshot" | "Observe" => {
-            proxy.upstream.send(call, only_request(proxy, call, requests).await?).await?.map_err(for_client).boxed()
+            let request = only_request(proxy, call, requests).await?;
+            if call.method() == "RangeStream" {
+                kv::check_range_stream(&request)?;
+            }
+            proxy.upstream.send(call, request).await?.map_err(for_client).boxed()
         }
         _ => stream::iter([Ok(unary(proxy, call, only_request(proxy, call, requests).await?).await?)]).boxed(),
     };

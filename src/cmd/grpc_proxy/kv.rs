@@ -4,7 +4,8 @@ use std::{sync::atomic::Ordering, time::Instant};
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, ResponseHeader, TxnRequest, request_op::Request as Operation,
+    DeleteRangeRequest, PutRequest, RangeRequest, ResponseHeader, TxnRequest, range_request::SortTarget,
+    request_op::Request as Operation,
 };
 use tonic::Status;
 
@@ -42,6 +43,15 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
         return forward(proxy, call, encode(&RangeRequest { serializable: false, ..range })).await;
     }
     Ok(response)
+}
+
+/// Refuses a streamed range that is not sorted by key, with the error that members give for a sort
+/// order. A member of etcd 3.7.5 would accept it without one, and then skip and repeat keys.
+pub(crate) fn check_range_stream(request: &Bytes) -> Result<(), Status> {
+    if decode::<RangeRequest>(request)?.sort_target() == SortTarget::Key {
+        return Ok(());
+    }
+    Err(Status::unimplemented("RangeStream does not support custom sort orders"))
 }
 
 /// Forwards a put, a delete or a transaction, and removes its keys from the cache.

@@ -124,7 +124,10 @@ impl storage_server::Storage for ExtensionsService {
     async fn activity(&self, request: Request<ActivityRequest>) -> Result<Response<ActivityResponse>, Status> {
         let (credentials, ActivityRequest { millis, depth }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
-        let end = self.server.clock.sleep(Duration::from_millis(millis.min(ACTIVITY_MILLIS_MAX).into()));
+        if millis > ACTIVITY_MILLIS_MAX {
+            return Err(Status::invalid_argument(format!("quorate: millis is {millis}, and the limit is {ACTIVITY_MILLIS_MAX}")));
+        }
+        let end = self.server.clock.sleep(Duration::from_millis(millis.into()));
         Ok(Response::new(self.server.metrics.activity.observe(depth as usize, end).await?))
     }
 

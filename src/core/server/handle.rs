@@ -338,6 +338,15 @@ impl ServerHandle {
         self.clock.timeout(self.limits.request_timeout, flushed).await.map_err(|_| Unavailable::Timeout)
     }
 
+    /// Waits until the history that is compacted at `revision` is deleted from the state file.
+    ///
+    /// # Errors
+    /// `Unavailable` if nothing is deleted for ten request timeouts.
+    pub(crate) async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
+        let swept = self.sweep.completed_unless_stalled(revision, &self.clock, self.limits.request_timeout * 10).await;
+        swept.map_err(|stalled| tonic::Status::unavailable(format!("quorate: {stalled}")))
+    }
+
     /// Raises or disarms an alarm. A failure is logged; the caller tries again at its next check.
     pub(crate) async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
         let outcome = self.propose(Command::Alarm(kind.request(action, member))).await;

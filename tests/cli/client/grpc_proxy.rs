@@ -4,7 +4,8 @@ use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
         CompactionRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest, RangeRequest, WatchCancelRequest,
-        WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+        WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, range_request::SortTarget,
+        watch_request::RequestUnion,
     },
 };
 use tokio::{sync::mpsc, time::timeout};
@@ -275,4 +276,13 @@ async fn more_watches_than_the_streams_of_one_connection() {
         assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
     }
     wait_for_watches(&proxy, 21).await;
+}
+
+/// The member may run etcd 3.7.5, which would skip and repeat keys. So the proxy does not ask it.
+#[tokio::test]
+async fn sorted_stream_is_refused_without_a_member() {
+    let proxy = start(&["127.0.0.1:1".to_owned()], &[]).await;
+    let request = RangeRequest { sort_target: SortTarget::Value.into(), ..auth::range("k", "l") };
+    let status = proxy.clients().await.kv.range_stream(request).await.unwrap_err();
+    assert_eq!(status.message(), "RangeStream does not support custom sort orders");
 }

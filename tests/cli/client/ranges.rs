@@ -39,3 +39,12 @@ async fn range_delete_warns_without_the_range_flag() {
     let with_flag = output(&mut etcdctl(&endpoints, &["del", "b", "d", "--range"])).await;
     assert_eq!((with_flag.stdout, with_flag.stderr), (b"2\n".to_vec(), Vec::new()));
 }
+
+#[tokio::test]
+async fn sorted_stream_is_refused() {
+    let cluster = Cluster::single().await;
+    let refusal = "RangeStream does not support custom sort orders";
+    let refused = output(&mut etcdctl(&cluster.endpoints(), &["get", "k", "--prefix", "--stream", "--sort-by=VALUE"])).await;
+    let text = String::from_utf8_lossy(&refused.stderr);
+    assert!(refused.status.code() == Some(1) && text.ends_with(&format!("{refusal}\nLeave out --stream\n")), "{text}");
+}

@@ -12,7 +12,7 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest,
     LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest,
-    WatchCreateRequest,
+    WatchCreateRequest, range_request::SortTarget,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -256,7 +256,11 @@ impl Driver {
     }
 
     /// Joins the chunks of a streamed range into one response.
-    pub async fn range_stream(&mut self, request: RangeRequest) {
+    pub async fn range_stream(&mut self, mut request: RangeRequest) {
+        // etcd 3.7.5 loses keys of a stream with a sort target alone, which we refuse.
+        if request.sort_order == 0 && request.sort_target() != SortTarget::Key {
+            request.sort_target = SortTarget::Key.into();
+        }
         let mut kv = self.clients.kv.clone();
         let signed = self.with_token(request.clone());
         let joined = async move {

@@ -33,13 +33,22 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
         put(&mut c, format!("k/{at:02}"), "new").await;
     }
     let revision = put(&mut c, "last", "").await;
-    c.kv.compact(CompactionRequest { revision, physical: false }).await.unwrap();
+    c.kv.compact(CompactionRequest { revision: revision - 1, physical: false }).await.unwrap();
+    let mut kv = c.kv.clone();
+    let compacting = tokio::spawn(async move {
+        kv.compact(CompactionRequest { revision, physical: true }).await.unwrap();
+    });
+    let before = RangeRequest { key: "last".into(), revision: revision - 1, ..Default::default() };
+    wait_until("history is compacted", async || c.kv.clone().range(before.clone()).await.is_err()).await;
     // `du` flushes the compaction. It must not delete what the response needs.
     put(&mut c, "after", "").await;
     run(&cluster, "du").await.unwrap();
     let mut maintenance = c.maintenance.clone();
     let defragmenting = tokio::spawn(async move { maintenance.defragment(DefragmentRequest {}).await });
     assert!(!member.log_text().contains(COMPACTED), "the sweep waits for the response");
+    put(&mut c, "later", "").await;
+    run(&cluster, "du").await.unwrap();
+    assert!(!compacting.is_finished(), "a physical compaction waits for the sweep");
 
     let (mut answer, mut bytes) = (answer.into_body(), BytesMut::new());
     while let Some(data) = timeout(DEADLINE, answer.data()).await.expect("the response continues") {
@@ -56,6 +65,7 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
     }
     put(&mut c, "again", "").await;
     wait_until("the sweep ends", async || member.log_text().contains(COMPACTED)).await;
+    timeout(DEADLINE, compacting).await.expect("the physical compaction follows the sweep").unwrap();
     timeout(DEADLINE, defragmenting).await.expect("the defragmentation follows the sweep").unwrap().unwrap();
 }
 

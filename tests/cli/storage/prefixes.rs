@@ -1,9 +1,10 @@
 //! `du`, `top` and `quota`.
 
+use quorate_proto::storage::{ActivityRequest, storage_client::StorageClient};
 use serde_json::Value;
 
 use crate::common::{
-    Cluster, put, range_all,
+    Cluster, connect, put, range_all,
     storage::{compact_all, delete_op, put_op, run, txn},
 };
 
@@ -90,4 +91,12 @@ async fn du_counts_long_and_short_keys_of_one_among_many_paths() {
         txn(&mut clients, (0..100).map(|at| put_op(format!("/{batch}-{at}/k"), "v"))).await.unwrap();
     }
     assert_eq!(run(&cluster, "du -o csv").await.unwrap().lines().nth(1), Some("/0/,2,604,2,604"));
+}
+
+#[tokio::test]
+async fn activity_is_not_counted_for_a_shorter_time_than_requested() {
+    let cluster = Cluster::single().await;
+    let mut storage = StorageClient::new(connect(&cluster.endpoints()[0]).await);
+    let status = storage.activity(ActivityRequest { millis: 60_001, depth: 1 }).await.unwrap_err();
+    assert_eq!(status.message(), "quorate: millis is 60001, and the limit is 60000");
 }

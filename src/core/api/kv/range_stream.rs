@@ -6,8 +6,8 @@
 //!   ones.
 //! - Only the last message contains `header`, `more` and `count`. `count` includes all keys of the
 //!   range.
-//! - With a sort target but no sort order, each chunk is sorted separately, and the next one starts
-//!   after the last key in it. Keys may then be missing or sent twice.
+//!
+//! Keys are always sent in their own order. [`validate::range_stream`] refuses any other.
 
 use std::pin::Pin;
 
@@ -35,8 +35,7 @@ use crate::{
 use quorate_state::{
     apply::{RangeReply, range_options},
     auth::{AuthStore, Author},
-    key_range::successor,
-    mvcc::{KvList, RangeOptions, View, decode_record, run_range},
+    mvcc::{KvList, RangeOptions, View},
 };
 use quorate_storage::backend::BackendError;
 
@@ -205,33 +204,16 @@ struct Chunk {
 
 /// Reads up to `keys` keys. If this is the last chunk, also counts the remaining ones.
 fn read_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -> Result<Chunk, BackendError> {
-    if !options.natural_order() && !options.count_only {
-        return read_sorted_chunk(view, options, keys, is_last);
-    }
     let (mut scan, mut kvs) = (view.scan(&options.range)?, KvList::default());
     while let Some((key, found)) = scan.next_key()? {
         if kvs.len() == keys {
-            return ended_at(view, options, kvs, Bytes::copy_from_slice(key), is_last);
+            let next = Bytes::copy_from_slice(key);
+            let rest = is_last.then(|| view.count(&options.range.starting_at(next.clone()), &mut { usize::MAX })).transpose()?;
+            return Ok(Chunk { kvs, next: Some(next), rest });
         }
         options.show(view, key, found, &mut kvs)?;
     }
     Ok(Chunk { kvs, next: None, rest: None })
-}
-
-/// Returns a chunk that ends before `next`.
-fn ended_at(view: &View, options: &RangeOptions, kvs: KvList, next: Bytes, is_last: bool) -> Result<Chunk, BackendError> {
-    let rest = is_last.then(|| view.count(&options.range.starting_at(next.clone()), &mut { usize::MAX })).transpose()?;
-    Ok(Chunk { kvs, next: Some(next), rest })
-}
-
-/// Same as [`read_chunk`], but sorted.
-fn read_sorted_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -> Result<Chunk, BackendError> {
-    let limit = i64::try_from(keys).unwrap_or(i64::MAX);
-    let found = run_range(view, &RangeOptions { limit, ..options.clone() })?;
-    let last = found.kvs.iter().last().filter(|_| found.more);
-    let Some(last) = last else { return Ok(Chunk { kvs: found.kvs, next: None, rest: None }) };
-    let last = decode_record(Bytes::copy_from_slice(last), view.upper())?;
-    ended_at(view, options, found.kvs, successor(&last.key), is_last)
 }
 
 #[cfg(test)]

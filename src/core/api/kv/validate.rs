@@ -25,8 +25,10 @@ pub(crate) fn range(request: &RangeRequest) -> Verdict {
     Ok(())
 }
 
-/// A streamed range must be in key order and without filters. The sort target is ignored if there
-/// is no sort order.
+/// A streamed range must be in key order and without filters.
+///
+/// etcd 3.7.5 accepts a sort target without a sort order, and then skips and repeats keys. We refuse
+/// it last, so that all requests that etcd refuses get etcd's error.
 pub(crate) fn range_stream(request: &RangeRequest) -> Verdict {
     range(request)?;
     match (request.sort_order(), request.sort_target()) {
@@ -36,6 +38,9 @@ pub(crate) fn range_stream(request: &RangeRequest) -> Verdict {
     let filters = [request.min_mod_revision, request.max_mod_revision, request.min_create_revision, request.max_create_revision];
     if filters.iter().any(|bound| *bound != 0) {
         return Err(ApiError::RangeStreamFilter);
+    }
+    if request.sort_target() != SortTarget::Key {
+        return Err(ApiError::RangeStreamSort);
     }
     Ok(())
 }

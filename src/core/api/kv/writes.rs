@@ -80,7 +80,7 @@ pub async fn delete_range(
 ///
 /// # Errors
 /// "Permission denied" unless the caller is root, "compacted", "future revision", and
-/// [those of all writes](super#errors).
+/// [those of all writes](super#errors). With `physical`, `Unavailable` if the deletion stalls.
 pub async fn compact(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -90,8 +90,7 @@ pub async fn compact(
     let outcome = propose_for_verdict(&server, &credentials, caller, Command::Compact(request)).await?;
     // A physical compaction waits for the deletion, even if the revision was compacted before.
     if request.physical && matches!(outcome, Ok(_) | Err(Refusal::Compacted)) {
-        let wanted = request.revision.min(server.state.store.compact_revision());
-        let _ = server.clock.timeout(server.limits.request_timeout * 10, server.sweep.reached(wanted)).await;
+        server.wait_for_sweep(request.revision.min(server.state.store.compact_revision())).await?;
     }
     match outcome.map_err(ApiError::from)? {
         Reply::Compacted { revision } => Ok(CompactionResponse { header: server.header_at(revision) }),

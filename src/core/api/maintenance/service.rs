@@ -205,9 +205,26 @@ impl maintenance_server::Maintenance for MaintenanceService {
 
 /// Waits until the last compaction has deleted its records, and then defragments the state file.
 async fn defragment(server: ServerHandle) -> Result<(), Status> {
-    let swept = server.sweep.completed(server.state.store.compact_revision());
-    if server.clock.timeout(server.limits.request_timeout * 10, swept).await.is_err() {
-        tracing::warn!("defragmenting although a compaction is unfinished; its deleted values stay in the file");
-    }
+    server.wait_for_sweep(server.state.store.compact_revision()).await?;
     server.flush.defragment().await.map_err(Status::internal)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::testing::isolated_server;
+    use quorate_state::mvcc::{WriteTxn, WriterDisk};
+
+    #[tokio::test]
+    async fn defragmentation_fails_while_compacted_history_is_on_the_disk() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
+        txn.put(&"k".into(), b"v", 0, None);
+        txn.end();
+        server.state.store.compact(2).unwrap();
+        let status = defragment(server).await.unwrap_err();
+        assert_eq!(status.code(), tonic::Code::Unavailable);
+        assert!(status.message().starts_with("quorate: revision 2 is compacted, but"), "{status}");
+    }
 }

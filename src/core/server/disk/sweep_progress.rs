@@ -1,10 +1,11 @@
 //! Progress of the sweep, which deletes compacted history from the disk.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use crate::clock::Clock;
 use quorate_state::mvcc::{SweepPlan, SweepSlice};
 use quorate_storage::backend::{Result, State};
 
@@ -15,6 +16,17 @@ pub struct SweepProgress {
     /// The rest of the last plan, with [`Sweep::replaced`] at the time it was made.
     plan: Mutex<Option<(u64, SweepPlan)>>,
     moved: Notify,
+}
+
+/// A wait for a compaction has ended, and its records are still on the disk.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "revision {revision} is compacted, but its history is still on the disk, and none of it was deleted for {limit:?}; \
+     check the disk, let running snapshots and large reads end, and repeat the request"
+)]
+pub(crate) struct SweepStalled {
+    revision: i64,
+    limit: Duration,
 }
 
 struct Sweep {
@@ -147,30 +159,42 @@ impl SweepProgress {
         self.moved.notify_waiters();
     }
 
-    /// Waits until the compaction at `revision` is complete on the disk, except for what is pinned.
-    pub async fn reached(&self, revision: i64) {
-        self.wait_until(|sweep| sweep.swept >= revision.min(sweep.oldest_pinned())).await;
-    }
-
     /// Returns the revision up to which all compactions are complete on the disk.
     pub(super) fn swept(&self) -> i64 {
         self.sweep.lock().swept
     }
 
-    /// Like [`Self::reached`], but also waits for what is pinned.
+    /// Waits until the compaction at `revision` is complete on the disk.
     pub(crate) async fn completed(&self, revision: i64) {
-        self.wait_until(|sweep| sweep.swept >= revision).await;
+        while !self.is_complete_or_moves(revision).await {}
     }
 
-    async fn wait_until(&self, is_done: impl Fn(&Sweep) -> bool) {
-        loop {
-            let mut moved = std::pin::pin!(self.moved.notified());
-            moved.as_mut().enable();
-            if is_done(&self.sweep.lock()) {
-                return;
-            }
-            moved.await;
+    /// Like [`Self::completed`], but the wait ends when the sweep has not advanced for `limit`.
+    /// A long sweep that advances is no error.
+    ///
+    /// # Errors
+    /// [`SweepStalled`] in that case. The sweep continues when it can.
+    pub(crate) async fn completed_unless_stalled(
+        &self,
+        revision: i64,
+        clock: &Clock,
+        limit: Duration,
+    ) -> std::result::Result<(), SweepStalled> {
+        let stalled = |_| SweepStalled { revision, limit };
+        while !clock.timeout(limit, self.is_complete_or_moves(revision)).await.map_err(stalled)? {}
+        Ok(())
+    }
+
+    /// Returns `true` if the compaction at `revision` is complete. Otherwise it waits for the next
+    /// slice, and returns `false`.
+    async fn is_complete_or_moves(&self, revision: i64) -> bool {
+        let mut moved = std::pin::pin!(self.moved.notified());
+        moved.as_mut().enable();
+        if self.swept() >= revision {
+            return true;
         }
+        moved.await;
+        false
     }
 }
 
@@ -178,10 +202,11 @@ impl SweepProgress {
 mod tests {
     use std::{
         pin::pin,
-        task::{Context, Waker},
+        task::{Context, Poll, Waker},
     };
 
     use super::*;
+    use quorate_testing::SimulatedClock;
 
     #[test]
     fn slice_below_the_compact_revision_does_not_finish_the_sweep() {
@@ -217,11 +242,11 @@ mod tests {
         drop(first);
         let slice = progress.slice(100).unwrap();
         assert_eq!(slice.to, 5);
-        let is_reached = || pin!(progress.reached(10)).poll(&mut Context::from_waker(Waker::noop())).is_ready();
-        assert!(!is_reached());
+        let is_complete = || pin!(progress.completed(10)).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        assert!(!is_complete());
         progress.advance(slice, Some(5));
         assert_eq!(progress.slice(100), None);
-        assert!(is_reached(), "a stalled reader does not delay a physical compaction");
+        assert!(!is_complete(), "the pinned records are still on the disk");
         assert!(second.holds());
         drop(second);
         assert_eq!(progress.slice(100).unwrap().to, 10);
@@ -230,6 +255,24 @@ mod tests {
         assert!(!of_old_state.holds());
         progress.reset(150, 30);
         assert!(!of_old_state.holds() && progress.pin(150).holds());
+    }
+
+    #[test]
+    fn wait_fails_only_if_the_sweep_stalls() {
+        const LIMIT: Duration = Duration::from_secs(70);
+        let simulated = Arc::new(SimulatedClock::new(crate::clock::now(), 0));
+        let clock = Clock::Custom(simulated.clone());
+        let progress = SweepProgress::new(10, 1);
+        let mut waiting = pin!(progress.completed_unless_stalled(10, &clock, LIMIT));
+        let mut poll = || waiting.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        for end in 1..10 {
+            assert!(poll().is_pending());
+            simulated.set(simulated.now() + LIMIT / 2, 0);
+            progress.advance(progress.slice(100).unwrap(), Some(end));
+        }
+        assert!(poll().is_pending());
+        simulated.set(simulated.now() + LIMIT, 0);
+        assert!(matches!(poll(), Poll::Ready(Err(SweepStalled { revision: 10, .. }))));
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl RangeOptions {
     }
 
     /// Whether the result is in key order, so that collecting can stop at the limit.
-    pub fn natural_order(&self) -> bool {
+    fn natural_order(&self) -> bool {
         self.sort_by == SortBy::Key && !self.descend
     }
 

@@ -120,7 +120,7 @@ pub(crate) fn delete_event_record(key: &[u8], main: i64) -> Bytes {
 }
 
 /// Decodes a record. Fails with [`BackendError::Damaged`] if it is not a `KeyValue`.
-pub fn decode_record(record: Bytes, revision: Revision) -> Result<KeyValue, BackendError> {
+pub(crate) fn decode_record(record: Bytes, revision: Revision) -> Result<KeyValue, BackendError> {
     KeyValue::decode(record).map_err(|_| damaged(revision))
 }
 
