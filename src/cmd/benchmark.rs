@@ -8,7 +8,7 @@ use clap::CommandFactory;
 use super::{
     bench::Cli,
     support::{
-        args::command_line,
+        args::{command_line, ignored},
         error::{CliError, Kind},
         output,
         personality::Personality,
@@ -32,11 +32,13 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
         output::line(command.clone().render_help().to_string().replace("quorate bench", "benchmark").trim_end())?;
         return Ok(ExitCode::SUCCESS);
     }
-    // Verbs without arguments ignore them.
-    if command.get_positionals().next().is_none() {
+    // As in etcd, extra arguments are no error.
+    if command.get_positionals().next().is_none() && !line.args.is_empty() {
+        ignored::report(Personality::Etcd, &format!("{} uses no arguments", command.get_name()), "Leave them out")?;
         line.args.clear();
     }
     let mut cli: Cli = line.fill(&root)?;
+    ignored::check(Personality::Etcd, &root.name("bench"), &line, &line)?;
     cli.shared.as_benchmark = true;
     cli.run()
 }

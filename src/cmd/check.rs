@@ -25,9 +25,10 @@ use super::{
         args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
         client::{Client, address, call},
         context::Context,
-        error::{CliError, Kind},
+        error::{CliError, Kind, note},
         gotext::quote,
         output::{Output, row},
+        personality::Personality,
         signals::Signals,
     },
 };
@@ -130,6 +131,12 @@ impl PerfArgs {
         let pace = Pace { total: None, duration, rate: Some(size.rate), arrivals: Arrivals::Limited };
         let run = writer.write(pace, size.clients, 256, 1024).await.map_err(general)?;
         let cleaned = writer.clean_up(&self.cleanup).await;
+        if run.interrupted {
+            if context.personality == Personality::Quorate {
+                return cleaned.and(Err(CliError::new(Kind::Interrupted, "the check was interrupted")));
+            }
+            note("Warning: the check was interrupted, so its verdict covers only a part of the load");
+        }
         let detail = run.tally.detail(run.elapsed);
         let (text, passed) = perf_verdict(&detail, size.rate);
         let row = row![

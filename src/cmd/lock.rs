@@ -101,9 +101,9 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
-            let reports_loss = self.fenced || personality == Personality::Quorate;
-            run(program, args, variables, lease, reports_loss).await?;
-            if reports_loss && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?) {
+            run(program, args, variables, lease).await?;
+            let fails_on_loss = self.fenced || personality == Personality::Quorate;
+            if fails_on_loss && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?) {
                 return Err(CliError::new(Kind::General, "the lock was lost while the command ran"));
             }
             return Ok(());
@@ -149,7 +149,6 @@ async fn run(
     args: &[OsString],
     variables: Vec<(&'static str, OsString)>,
     lease: &mut Lease<'_>,
-    reports_loss: bool,
 ) -> Result<(), CliError> {
     let mut child = Command::new(program)
         .args(args)
@@ -160,9 +159,7 @@ async fn run(
     let status = tokio::select! {
         status = child.wait() => status?,
         () = lease.until_lost() => {
-            if reports_loss {
-                note("Warning: the lock is lost, and the command still runs");
-            }
+            note("Warning: the lock is lost, and the command still runs");
             child.wait().await?
         }
     };

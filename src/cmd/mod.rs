@@ -90,6 +90,7 @@ use support::{
         command_line::{self, Line},
         extensions,
         global::{self, Global},
+        ignored,
     },
     client,
     context::Context,
@@ -200,7 +201,7 @@ pub(crate) fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
     match name {
         "etcd" => Some(match args.first().and_then(|word| word.to_str()) {
-            Some(proxy @ ("gateway" | "grpc-proxy")) => as_etcd_tool(run_tool(proxy, &args[1..])),
+            Some(proxy @ ("gateway" | "grpc-proxy")) => as_etcd_tool(run_tool(Personality::Etcd, proxy, &args[1..])),
             _ => serve::run(serve::Program::Etcd, args),
         }),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
@@ -211,7 +212,9 @@ fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
         {
             Some(etcdutl::complete(&key::text(text)).map_or_else(|error| error.report(), |()| ExitCode::SUCCESS))
         }
-        "etcdutl" => Some(as_etcd_tool(read_tool(args, etcdutl::Cli::run).unwrap_or_else(|error| error.report()))),
+        "etcdutl" => {
+            Some(as_etcd_tool(read_tool(Personality::Etcd, args, etcdutl::Cli::run).unwrap_or_else(|error| error.report())))
+        }
         _ => None,
     }
 }
@@ -225,30 +228,34 @@ fn quorate(args: &[OsString]) -> ExitCode {
     let Some((name, rest)) = args.split_first() else { return run_client(Personality::Quorate, args) };
     let name = name.to_string_lossy();
     if TOOLS.contains(&&*name) {
-        return run_tool(&name, rest);
+        return run_tool(Personality::Quorate, &name, rest);
     }
     match &*name {
-        "--version" | "-V" => run_client(Personality::Quorate, &["version".into()]),
+        "--version" | "-V" => run_client(Personality::Quorate, &[&["version".into()], rest].concat()),
         _ => as_program(&name, rest).unwrap_or_else(|| run_client(Personality::Quorate, args)),
     }
 }
 
 /// Runs one of [`TOOLS`].
-fn run_tool(name: &str, args: &[OsString]) -> ExitCode {
+fn run_tool(personality: Personality, name: &str, args: &[OsString]) -> ExitCode {
     let done = match name {
         "serve" => return serve::run(serve::Program::Quorate, args),
-        "bench" => read_tool(args, bench::Cli::run),
-        "gateway" => read_tool(args, gateway::Cli::run),
-        "grpc-proxy" => read_tool(args, grpc_proxy::Cli::run),
-        "cert" => read_tool(args, cert::Cli::run),
-        "recover" => read_tool(args, recover::Cli::run),
-        _ => read_tool(args, |cli: generate::Cli| cli.run(definitions(Personality::Quorate))),
+        "bench" => read_tool(personality, args, bench::Cli::run),
+        "gateway" => read_tool(personality, args, gateway::Cli::run),
+        "grpc-proxy" => read_tool(personality, args, grpc_proxy::Cli::run),
+        "cert" => read_tool(personality, args, cert::Cli::run),
+        "recover" => read_tool(personality, args, recover::Cli::run),
+        _ => read_tool(personality, args, |cli: generate::Cli| cli.run(definitions(Personality::Quorate))),
     };
     done.unwrap_or_else(|error| error.report())
 }
 
 /// Reads the arguments of one of [`TOOLS`] and runs it, or prints its help.
-fn read_tool<C: Parser>(args: &[OsString], run: fn(C) -> Result<ExitCode, CliError>) -> Result<ExitCode, CliError> {
+fn read_tool<C: Parser>(
+    personality: Personality,
+    args: &[OsString],
+    run: fn(C) -> Result<ExitCode, CliError>,
+) -> Result<ExitCode, CliError> {
     let root = C::command();
     let name = format!("quorate {}", root.get_name());
     let mut root = help::with_examples(root, &name).bin_name(name);
@@ -261,10 +268,13 @@ fn read_tool<C: Parser>(args: &[OsString], run: fn(C) -> Result<ExitCode, CliErr
     }
     let mut command = command_line::command_at(&root, &line.path).clone();
     if line.help.is_none() && !command.has_subcommands() {
+        let given = line.clone();
         if root.get_name() == "bench" {
             bench::add_environment(&mut line);
         }
-        return run(line.fill(&root).map_err(misused)?);
+        let cli = line.fill(&root).map_err(misused)?;
+        ignored::check(personality, &root, &given, &line).map_err(misused)?;
+        return run(cli);
     }
     let text = if line.help == Some(false) { command.render_help() } else { command.render_long_help() };
     output::line(text.to_string().trim_end())?;
@@ -292,20 +302,30 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         }
         line = Line { help: Some(true), ..command_line::read(&help_definitions(personality), personality, &line.args)? };
     }
+    ignored::check_lock(personality, &line)?;
     let first = line.path.first().map(String::as_str).unwrap_or_default();
     if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
+        if let (None, Some(word)) = (line.help, line.args.first()) {
+            ignored::report(
+                personality,
+                &format!("\"{}\" was not run as a command", word.display()),
+                "See --help for the commands",
+            )?;
+        }
         print_help(personality, &line.path, line.help == Some(true))?;
         return Ok(ExitCode::SUCCESS);
     }
     if TOOLS.contains(&first) {
-        return Ok(run_tool(first, &line.args));
+        return Ok(run_tool(personality, first, &line.args));
     }
+    let given = line.clone();
     if !LOCAL.contains(&first) {
         for name in global::add_environment(&mut line, env::vars_os())? {
             note(format_args!("Warning: {name} in the environment is not used by this command"));
         }
     }
     let cli: Cli = line.fill(&root)?;
+    ignored::check(personality, &root, &given, &line)?;
     run_verb(cli.verb, Context::new(personality, cli.global, line))?;
     Ok(ExitCode::SUCCESS)
 }

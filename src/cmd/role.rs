@@ -1,10 +1,11 @@
 //! `role`: manages roles and their permissions.
 
 use super::support::{
+    args::ignored,
     client::call,
     context::Context,
     error::CliError,
-    key::{bytes, prefix_end, text, texts},
+    key::{self, bytes, prefix_end, text, texts},
     output::{AuthReply, Reply, write_range},
 };
 use bytes::Bytes;
@@ -81,7 +82,7 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// The key and range end of a request. An empty key with one of the flags means all keys.
-    fn range(self, words: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
+    fn range(self, context: &Context, words: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
         let open = || Bytes::from_static(&[0]);
         let key = words.first().map(|word| bytes(word.clone())).unwrap_or_default();
         let has_end = words.len() > 1 && !key.is_empty();
@@ -89,6 +90,10 @@ impl Reach {
             return Err(CliError::bad_args("--from-key and --prefix flags are mutually exclusive"));
         }
         if key.is_empty() {
+            if words.len() > 1 {
+                let remedy = "Give the first key of the range, or leave out its end";
+                ignored::report(context.personality, "the end of a range has no effect after an empty key", remedy)?;
+            }
             return Ok((open(), if self.prefix || self.from_key { open() } else { Bytes::new() }));
         }
         let range_end = match words.get(1) {
@@ -142,16 +147,16 @@ impl Verb {
 }
 
 async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
-    // Further arguments are ignored, as in etcdctl.
     let [name, kind, _, ..] = args else {
         return Err(CliError::bad_args(
             "role grant command requires role name, permission type, and key [endkey] as its argument",
         ));
     };
-    let (name, kind) = (text(name), text(kind));
+    let name = key::name(name)?;
+    let kind = text(kind);
     let perm_type = Type::from_str_name(&kind.to_ascii_uppercase())
         .ok_or_else(|| CliError::bad_args(format!("invalid permission type: {kind}")))?;
-    let (key, range_end) = reach.range(&args[2..])?;
+    let (key, range_end) = reach.range(context, &args[2..])?;
     let session = context.session()?;
     let perm = Some(Permission { perm_type: perm_type.into(), key, range_end });
     let request = AuthRoleGrantPermissionRequest { name: name.clone(), perm };
@@ -163,8 +168,8 @@ async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<()
     let [name, first, ..] = args else {
         return Err(CliError::bad_args("role revoke-permission command requires role name and key [endkey] as its argument"));
     };
-    let name = text(name);
-    let (key, range_end) = reach.range(&args[1..])?;
+    let name = key::name(name)?;
+    let (key, range_end) = reach.range(context, &args[1..])?;
     let session = context.session()?;
     let request = AuthRoleRevokePermissionRequest { role: name.clone(), key, range_end: range_end.clone() };
     let header = call!(session.client, AtMostOnce, auth.role_revoke_permission(request)).await?.header;

@@ -4,7 +4,7 @@ use super::support::{
     client::{Client, call, own_call_error},
     cluster::endpoints::endpoints,
     context::Context,
-    error::{CliError, note},
+    error::{CliError, Kind, note},
     output::{Cell, Row, clear_screen, row},
 };
 use console::Term;
@@ -37,6 +37,7 @@ impl Args {
         let clients =
             endpoints.iter().map(|endpoint| Client::for_endpoint(&context.global, endpoint)).collect::<Result<Vec<_>, _>>()?;
         let request = ActivityRequest { millis: 1000, depth: self.depth };
+        let mut is_complete = true;
         for _ in 0..self.count.unwrap_or(u64::MAX) {
             let output = context.output()?;
             let calls = clients.iter().map(|client| call!(client, Idempotent, storage.activity(request)));
@@ -61,8 +62,9 @@ impl Args {
             }
             output.rows(&rows)?;
             errors.iter().for_each(|error| note(format_args!("{error}")));
+            is_complete &= errors.is_empty();
         }
-        Ok(())
+        if is_complete { Ok(()) } else { Err(CliError::already_reported(Kind::General)) }
     }
 
     fn busiest<'a>(&self, kind: &str, of_members: impl Iterator<Item = &'a Traffic>) -> Vec<Row<'static>> {

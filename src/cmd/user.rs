@@ -1,6 +1,7 @@
 //! `user`: manages users, their passwords and their roles.
 
 use super::support::{
+    args::ignored,
     client::call,
     context::Context,
     error::{CliError, Kind},
@@ -115,7 +116,7 @@ impl Verb {
                 let [name] = texts(&args, "user passwd command requires user name as its argument")?;
                 // The new password is asked for before that of the logged-in user, as in etcdctl.
                 // Scripts rely on that order.
-                let password = new_password(&name, interactive)?;
+                let password = new_password(context, &name, interactive)?;
                 let session = context.session()?;
                 let request = AuthUserChangePasswordRequest { name, password, hashed_password: String::new() };
                 let reply = call!(session.client, AtMostOnce, auth.user_change_password(request)).await?;
@@ -157,7 +158,7 @@ async fn add(
         Some(("", _)) => return Err(CliError::bad_args("empty user name is not allowed")),
         Some((name, password)) => (name.to_owned(), password.to_owned()),
         None => {
-            let password = new_password(&given, interactive)?;
+            let password = new_password(context, &given, interactive)?;
             (given, password)
         }
     };
@@ -187,9 +188,9 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
 }
 
 /// Asks twice for a new password, or reads it from standard input.
-fn new_password(name: &str, interactive: bool) -> Result<String, CliError> {
+fn new_password(context: &Context, name: &str, interactive: bool) -> Result<String, CliError> {
     if !interactive {
-        return Ok(terminal::word_from_input()?);
+        return password_from_input(context);
     }
     let ask = |prompt: String| {
         let asked = terminal::ask_password(&prompt);
@@ -203,4 +204,17 @@ fn new_password(name: &str, interactive: bool) -> Result<String, CliError> {
         return Err(CliError::bad_args("given passwords are different"));
     }
     Ok(password)
+}
+
+/// Reads the first word of standard input, as etcdctl does.
+fn password_from_input(context: &Context) -> Result<String, CliError> {
+    let line = terminal::line_from_input()?;
+    let password = line.split_whitespace().next().unwrap_or_default();
+    if password.is_empty() {
+        ignored::report(context.personality, "standard input has no password", "Write it on the first line")?;
+    } else if password != line {
+        let problem = "--interactive=false uses only the first word as the password";
+        ignored::report(context.personality, problem, "Leave out that flag, and give the whole line twice")?;
+    }
+    Ok(password.to_owned())
 }

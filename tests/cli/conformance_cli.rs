@@ -25,6 +25,9 @@ use crate::common::{Cluster, DEADLINE};
 
 const RECORDING: &str = include_str!("data/cli/etcdctl-3.7.5.jsonl");
 
+/// Cases in which etcdctl ignores input silently. We give its output and exit code, and a warning.
+const WARNED: [&str; 3] = ["put a b c", "get a/ --prefix --print-value-only --keys-only", "get foo --rev=-1"];
+
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 struct Case {
     case: String,
@@ -75,7 +78,9 @@ fn compare(case: &Case, output: &Output) -> Option<String> {
     if exit != Some(case.exit) {
         lines.push(format!("  exit code is {exit:?}, expected {}", case.exit));
     }
-    if stderr.is_empty() != case.stderr.is_empty() {
+    let is_warned = WARNED.contains(&case.case.as_str());
+    let is_expected = if is_warned { stderr.starts_with("Warning: ") } else { stderr.is_empty() == case.stderr.is_empty() };
+    if !is_expected {
         lines.push(format!("  stderr is {stderr:?}, expected {:?}", case.stderr));
     }
     (!lines.is_empty()).then(|| format!("{}\n{}", case.case, lines.join("\n")))

@@ -347,15 +347,30 @@ fn invalid_variable_is_refused_and_empty_one_is_ignored() {
 fn configuration_file_overrides_flags_and_environment() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a, b.yaml");
-    fs::write(&file, "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n").unwrap();
+    fs::write(&file, "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n---\nname: second\n").unwrap();
     let path = file.to_str().unwrap();
-    for (args, variables) in [
-        (&["--config-file", path, "--election-timeout=1", "--name=flag"][..], &[("ETCD_NAME", "env")][..]),
-        (&["--election-timeout=1"], &[("ETCD_CONFIG_FILE", path), ("ETCD_HEARTBEAT_INTERVAL", "bad")]),
+    for (args, variables, ignored) in [
+        (
+            &["--config-file", path, "--election-timeout=1", "--name=flag"][..],
+            &[("ETCD_NAME", "env")][..],
+            &["--name", "ETCD_NAME", "--election-timeout"][..],
+        ),
+        (
+            &["--election-timeout=1"],
+            &[("ETCD_CONFIG_FILE", path), ("ETCD_HEARTBEAT_INTERVAL", "bad")],
+            &["ETCD_HEARTBEAT_INTERVAL", "--election-timeout"],
+        ),
     ] {
         let exit = serve(args, variables);
         assert_eq!(exit.last_line(), "Error: --initial-cluster does not list this member, --name=from-file");
-        assert_eq!(exit.messages("warn"), ["unknown key ca-file of the configuration file is ignored"]);
+        let mut warnings = vec![
+            "unknown key ca-file of the configuration file is ignored".to_owned(),
+            "only the first document of the configuration file is read; remove the line --- after it".to_owned(),
+        ];
+        warnings.extend(
+            ignored.iter().map(|name| format!("{name} is ignored, because all settings come from the configuration file")),
+        );
+        assert_eq!(exit.messages("warn"), warnings);
     }
 }
 

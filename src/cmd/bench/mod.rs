@@ -111,7 +111,7 @@ pub(super) fn add_environment(line: &mut super::support::args::command_line::Lin
 impl Cli {
     /// Runs the benchmark and prints the report to standard output.
     ///
-    /// Single failed requests are only part of the report.
+    /// Single failed requests are only part of the report, except for `load`.
     ///
     /// # Errors
     /// The flags are wrong, a connection fails or is lost, or every request has failed: exit code 1.
@@ -169,6 +169,10 @@ fn verdict(report: &Report) -> Option<String> {
     match &report.lost {
         Some(lost) => Some(lost.clone()),
         None if report.all_failed() => Some(format!("every request to {} has failed", report.endpoints.join(","))),
+        // Its purpose is the data, not the measurement.
+        None if report.operation == "load" && (report.interrupted || report.figures.errors > 0) => {
+            Some("the store has only a part of the keys; run the command again".to_owned())
+        }
         None => None,
     }
 }

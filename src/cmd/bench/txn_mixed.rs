@@ -17,7 +17,6 @@ use super::{
     requests,
     tally::Tally,
 };
-use crate::cmd::support::args::unused_args::UnusedArgs;
 
 /// Mix transactions that read a range with transactions that put a key
 #[derive(clap::Args, Clone, Debug)]
@@ -40,8 +39,6 @@ pub(crate) struct MixedArgs {
     key_space_size: u64,
     #[command(flatten)]
     sizes: SizeArgs,
-    #[command(flatten)]
-    unused: UnusedArgs,
 }
 
 impl MixedArgs {

@@ -1,7 +1,7 @@
 //! `discovery delete`.
 
 use super::token::{TokenArg, TokenSession};
-use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output};
+use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output::row};
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, request_op::Request, response_op::Response};
 
@@ -30,6 +30,6 @@ impl Args {
         if !answers.into_iter().any(|answer| was_there(answer.response)) {
             return Err(opened.unknown());
         }
-        output::line(&format!("Discovery token {token} deleted"))
+        session.output.result(&format!("Discovery token {token} deleted"), row!["token" => token.as_str()])
     }
 }

@@ -20,6 +20,7 @@ pub(crate) enum Verb {
 
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        context.output()?.check_rows()?;
         match self {
             Self::New(args) => args.run(context).await,
             Self::Show(args) => args.run(context).await,

@@ -51,12 +51,9 @@ impl Args {
             return Err(CliError::new(Kind::General, format!("the discovery token {token} is in use already"))
                 .hint(format!("Inspect it with quorate discovery show {token}, or leave out --token to get a new one")));
         }
-        if context.global.output.is_some() {
-            return context
-                .output()?
-                .rows(&[output::row!["token" => token.clone(), "endpoints" => context.global.endpoints.clone()]]);
-        }
-        output::line(&format!("{token}\n--discovery-token={token} --discovery-endpoints={}", context.global.endpoints.join(",")))
+        let endpoints = &context.global.endpoints;
+        let text = format!("{token}\n--discovery-token={token} --discovery-endpoints={}", endpoints.join(","));
+        session.output.result(&text, output::row!["token" => token.clone(), "endpoints" => endpoints.clone()])
     }
 }
 

@@ -35,7 +35,7 @@ impl Args {
         let size = registry::parse_size(token, &size.value).map_err(|error| CliError::caused(Kind::General, error))?;
         let registered = reply.kvs.iter().filter_map(|kv| registry::parse(token, &kv.key, &kv.value, kv.create_revision));
         let registered = registry::in_order(registered.collect());
-        if context.global.output.is_some() {
+        if session.output.has_layout() {
             let rows = registered.iter().enumerate().map(|(at, of)| {
                 output::row![
                     "id" => of.id.clone(), "name" => &*of.member.name, "peer_urls" => of.member.peer_urls.clone(),

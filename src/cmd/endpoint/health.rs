@@ -6,11 +6,12 @@ use crate::cmd::{
     support::{
         args::unused_args::UnusedArgs,
         client::{Client, call},
-        cluster::endpoints::endpoints,
+        cluster::endpoints::find_endpoints,
         context::Context,
         error::{CliError, Kind},
         gotext::format_duration,
         output::{Health, Reply},
+        personality::Personality,
     },
 };
 use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
@@ -29,7 +30,8 @@ impl Args {
     pub(crate) async fn run(self, context: &Context, cluster: bool) -> Result<(), CliError> {
         let output = context.output()?;
         let mut checks = JoinSet::new();
-        for (at, endpoint) in endpoints(context, cluster).await?.into_iter().enumerate() {
+        let endpoints = find_endpoints(context, cluster).await?;
+        for (at, endpoint) in endpoints.urls.into_iter().enumerate() {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             checks.spawn(async move { (at, check(&client, endpoint).await) });
         }
@@ -37,7 +39,8 @@ impl Args {
         list.sort_by_key(|(at, _)| *at);
         let list: Vec<Health> = list.into_iter().map(|(_, health)| health).collect();
         output.print(Reply::Health(&list))?;
-        if list.iter().any(|health| health.error.is_some()) {
+        let lacks_member = !endpoints.is_complete && context.personality == Personality::Quorate;
+        if lacks_member || list.iter().any(|health| health.error.is_some()) {
             return Err(CliError::new(Kind::General, "unhealthy cluster"));
         }
         Ok(())

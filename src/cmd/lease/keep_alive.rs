@@ -8,11 +8,14 @@ use crate::cmd::support::{
     gotext::Hex16,
     lease_renewal::{renew_once, renew_until_expired},
     output::{self, Format, Reply},
+    personality::Personality,
 };
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use std::ffi::OsString;
 
 /// Keep a lease alive
+///
+/// Under the name quorate, the end of the lease is an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate lease keep-alive [options] <leaseID>")]
 pub(crate) struct Args {
@@ -40,6 +43,10 @@ impl Args {
         session.client.check_reachable().await?;
         let print = |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
         renew_until_expired(&session.client, id, context.global.dial_timeout, print).await?;
+        if context.personality == Personality::Quorate {
+            let text = format!("lease {} has expired or was revoked, or no member has renewed it in time", Hex16(id));
+            return Err(CliError::new(Kind::Connection, text));
+        }
         if session.output.format() == Format::Simple {
             output::line(&format!("lease {} expired or revoked.", Hex16(id)))?;
         }

@@ -9,7 +9,7 @@ use super::{guided, id::member_id, plan::Goal};
 use crate::cmd::support::{
     args::extensions,
     client::call,
-    cluster::view::{Found, View},
+    cluster::{status::ClusterStatus, view::Found},
     context::Context,
     error::{CliError, Kind, note},
     gotext::parse_duration,
@@ -21,7 +21,7 @@ use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use std::{ffi::OsString, time::Duration};
 
 /// An unknown argument with at least this many hexadecimal digits counts as the id of a removed
-/// member. Ids have up to 16 digits, because leading zeros are omitted.
+/// member, unless the server knows that it is not. Ids have up to 16 digits, because leading zeros are omitted.
 const ID_DIGITS_MIN: usize = 12;
 
 const GUIDED: &str = "Shows the quorum before and after the removal. A removal that would lose the quorum is refused. Leadership is \
@@ -56,10 +56,13 @@ impl Args {
         }
         let [who] = key::texts(&self.args, "member ID is not provided")?;
         let even_if_quorum_is_lost = self.even_if_quorum_is_lost;
-        let options =
-            guided::Options { dry_run: self.dry_run, timeout: self.timeout, peer_urls: String::new(), possibly_removed: None };
-        guided::run(context, options, |cluster| Ok(Goal::Remove { id: target(&cluster.view, &who)?, even_if_quorum_is_lost }))
-            .await
+        let options = guided::Options {
+            dry_run: self.dry_run,
+            timeout: self.timeout,
+            peer_urls: String::new(),
+            possibly_removed: Some(who.clone()),
+        };
+        guided::run(context, options, |cluster| Ok(Goal::Remove { id: target(cluster, &who)?, even_if_quorum_is_lost })).await
     }
 }
 
@@ -69,12 +72,13 @@ async fn plain(context: &Context, id: u64) -> Result<(), CliError> {
     session.output.print(Reply::MemberRemove { id, reply: &reply })
 }
 
-fn target(view: &View, who: &str) -> Result<u64, CliError> {
+fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
+    let view = &cluster.view;
     match view.find(who) {
         Found::One(id) => Ok(id),
         Found::Several => Err(super::id::ambiguous_name(view, who)),
         Found::Missing => match u64::from_str_radix(who, 16) {
-            Ok(id) if who.len() >= ID_DIGITS_MIN => {
+            Ok(id) if who.len() >= ID_DIGITS_MIN && cluster.was_removed != Some(false) => {
                 note(format_args!("no member has the id {who}: it was already removed"));
                 Ok(id)
             }

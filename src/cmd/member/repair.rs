@@ -8,7 +8,7 @@ use crate::cmd::{
         cluster::{status::StatusCollector, view::Found},
         context::Context,
         error::{CliError, Kind, note},
-        output,
+        output::{Cell, row},
     },
 };
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
@@ -32,6 +32,8 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        let output = context.output()?;
+        output.check_rows()?;
         let mut collector = StatusCollector::new(context)?;
         let view = guided::first_status(&mut collector).await?.view;
         let name = &self.member;
@@ -45,13 +47,13 @@ impl Args {
         call!(client, AtMostOnce, storage.repair(RepairRequest { member })).await.map_err(own_call_error)?;
         note(format_args!("Requested the repair of member {member:x}. It continues without this command."));
         if self.no_wait {
-            return Ok(());
+            return output.result("", row!["id" => Cell::member(member), "result" => "requested"]);
         }
         timeout(WAIT_MAX, until_repaired(&client, &mut collector, member)).await.map_err(|_| {
             CliError::new(Kind::General, format!("member {member:x} is not repaired yet"))
                 .hint("Check that it runs, and read its log.")
         })?;
-        output::line(&format!("Member {member:x} is repaired"))
+        output.result(&format!("Member {member:x} is repaired"), row!["id" => Cell::member(member), "result" => "repaired"])
     }
 }
 

@@ -57,7 +57,7 @@ impl Args {
             peer_urls: self.peer_urls,
             possibly_removed: Some(old.clone()),
         };
-        guided::run(context, options, |cluster| goal(&cluster.view, &old, new, cluster.was_removed)).await
+        guided::run(context, options, |cluster| goal(&cluster.view, &old, new, cluster.was_removed == Some(true))).await
     }
 }
 

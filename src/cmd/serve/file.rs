@@ -1,5 +1,5 @@
 //! The configuration file, in YAML or JSON. With a file, the command line and the environment are
-//! ignored.
+//! ignored, with a warning.
 //!
 //! Keys are the names of the flags, some of them below a heading such as
 //! `client-transport-security`. Durations are nanoseconds, as in etcd, or texts as on the command
@@ -50,6 +50,9 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
     let (mut settings, mut warnings) = (Settings::default(), Vec::new());
     let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
     read_section(&root, "", &mut settings, &mut warnings)?;
+    if yaml::has_second_document(text) {
+        warnings.push("only the first document of the configuration file is read; remove the line --- after it".to_owned());
+    }
     Ok((settings, warnings))
 }
 

@@ -140,8 +140,16 @@ fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, error::Conf
     match path.filter(|path| !path.is_empty()) {
         None => env::apply(settings, from_environment()),
         Some(path) => {
-            let (read, warnings) = file::read(Path::new(&path))?;
+            let (read, mut warnings) = file::read(Path::new(&path))?;
             let given = std::mem::replace(settings, read);
+            for flag in flags::settable().filter(|flag| ![flags::CONFIG_FILE.name, flags::VERSION.name].contains(&flag.name)) {
+                let on_command_line = given.source(flag).map(|_| format!("--{}", flag.name));
+                let variable = Some(flag.env_name()).filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()));
+                let ignored = on_command_line.into_iter().chain(variable);
+                warnings.extend(
+                    ignored.map(|name| format!("{name} is ignored, because all settings come from the configuration file")),
+                );
+            }
             settings.leftover = given.leftover;
             settings.command_line = given.command_line;
             Ok(warnings)

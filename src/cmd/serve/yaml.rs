@@ -21,6 +21,12 @@ pub(crate) fn parse(text: &str) -> Result<Node, serde_norway::Error> {
     serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).next().map_or(Ok(Node::Null), Node::deserialize)
 }
 
+/// Whether a file has a second document that is not empty.
+pub(crate) fn has_second_document(text: &str) -> bool {
+    let second = serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).nth(1);
+    second.is_some_and(|document| !matches!(Node::deserialize(document), Ok(Node::Null)))
+}
+
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(NodeVisitor)

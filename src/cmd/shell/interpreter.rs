@@ -13,6 +13,7 @@ use crate::cmd::{
         args::{
             command_line::{self, Line},
             global::{self, Global},
+            ignored,
         },
         client::{self, Client},
         context::{Context, ShellLink},
@@ -152,6 +153,7 @@ impl Interpreter {
             return Err(invalid("write one command on each line, or put the word with ; in quotes"));
         }
         let line = self.scope.command(tokens)?;
+        ignored::check_lock(Personality::Quorate, &line)?;
         if line.help.is_some() || command_line::command_at(&self.scope.commands, &line.path).has_subcommands() {
             return print_help(Personality::Quorate, &line.path, line.help == Some(true));
         }
@@ -168,13 +170,14 @@ impl Interpreter {
             line.flags.extend((line.path[1] == "keep-alive").then(|| ("once".into(), "true".into())));
         }
         let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
+        let mut context = self.context(line.clone())?;
+        ignored::check(Personality::Quorate, &self.scope.commands, &line, &context.line)?;
         if line.path == ["lease", "revoke"]
             && let [id] = &line.args[..]
             && let Ok(id) = parse_int(&id.to_string_lossy(), 16)
         {
             self.jobs.stop_renewing(id);
         }
-        let mut context = self.context(line)?;
         client::discover_endpoints(&mut context.global).await?;
         match verb {
             Verb::Watch(args) if context.line.before_dashes.is_none() => {
@@ -225,7 +228,6 @@ fn check_usable(line: &Line) -> Result<(), CliError> {
         || line.args.first().is_some_and(|name| name.as_encoded_bytes().contains(&b':'));
     let reason = match line.path.join(" ").as_str() {
         "txn" => "write a transaction as: if mod(k) = 3 then put k new else get k",
-        "put" if line.args.len() > 2 => "put takes one value; write it in quotes if it has spaces",
         "put" if line.args.len() < 2 && !line.has("file") && !line.has("ignore-value") => {
             "put needs a key, and a value or --file"
         }

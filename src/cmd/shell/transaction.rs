@@ -3,7 +3,12 @@
 use super::{error::invalid, lexer::Token, scope::Scope};
 use crate::cmd::{
     Cli, Verb,
-    support::{args::global, error::CliError, gotext::quote, personality::Personality},
+    support::{
+        args::{global, ignored},
+        error::CliError,
+        gotext::quote,
+        personality::Personality,
+    },
     txn::script,
 };
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
@@ -64,6 +69,7 @@ fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
     if line.help.is_some() || !global::flags_of(&line).is_empty() {
         return Err(invalid("an operation in a transaction takes no global options"));
     }
+    ignored::check_operation(Personality::Quorate, &scope.commands, &line)?;
     Ok(match line.fill::<Cli>(&scope.commands)?.verb {
         Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),
         Verb::Get(args) => Request::RequestRange(args.request()?),

@@ -18,9 +18,19 @@ pub(crate) fn text(arg: &OsStr) -> String {
     String::from_utf8_lossy(arg.as_bytes()).into_owned()
 }
 
-/// Exactly `N` arguments as [`text`]. `needs` is the command's error text for any other number.
+/// Exactly `N` arguments, which must be UTF-8. `needs` is the command's error text for any other
+/// number.
 pub(crate) fn texts<const N: usize>(args: &[OsString], needs: &str) -> Result<[String; N], CliError> {
-    if args.len() == N { Ok(std::array::from_fn(|at| text(&args[at]))) } else { Err(CliError::bad_args(needs)) }
+    let texts: Vec<String> = args.iter().map(|arg| name(arg)).collect::<Result<_, _>>()?;
+    texts.try_into().map_err(|_| CliError::bad_args(needs))
+}
+
+/// An argument that is sent as text, such as a name or a password.
+///
+/// # Errors
+/// It is not UTF-8, so that it could not be sent unchanged: exit code 128.
+pub(crate) fn name(arg: &OsStr) -> Result<String, CliError> {
+    arg.to_str().map(str::to_owned).ok_or_else(|| CliError::bad_args("names and passwords must be valid UTF-8"))
 }
 
 /// The key and range end of `<key> [range_end]` with `--prefix` or `--from-key`. `needs` is the

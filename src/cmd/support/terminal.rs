@@ -33,12 +33,14 @@ pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     Ok(line)
 }
 
-/// Reads the first word of standard input.
+/// Reads a line of standard input, and returns it without its end.
 ///
 /// # Errors
 /// Standard input cannot be read.
-pub(crate) fn word_from_input() -> io::Result<String> {
-    Ok(line_from_input()?.split_whitespace().next().unwrap_or_default().to_owned())
+pub(crate) fn line_from_input() -> io::Result<String> {
+    let mut line = String::new();
+    io::stdin().lock().read_line(&mut line)?;
+    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 /// Asks a question on standard error, and returns whether the answer is yes.
@@ -48,10 +50,4 @@ pub(crate) fn word_from_input() -> io::Result<String> {
 pub(crate) fn confirm(question: &str) -> io::Result<bool> {
     write!(io::stderr(), "{question} [y/N] ")?;
     Ok(["y", "yes"].contains(&line_from_input()?.trim().to_lowercase().as_str()))
-}
-
-fn line_from_input() -> io::Result<String> {
-    let mut line = String::new();
-    io::stdin().lock().read_line(&mut line)?;
-    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }

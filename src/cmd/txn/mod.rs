@@ -3,7 +3,7 @@
 pub(crate) mod script;
 
 use super::support::{
-    args::unused_args::UnusedArgs,
+    args::{ignored, unused_args::UnusedArgs},
     client::call,
     context::Context,
     error::{CliError, Kind},
@@ -11,7 +11,7 @@ use super::support::{
     personality::Personality,
 };
 use quorate_proto::etcdserverpb::TxnRequest;
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, BufReader, IsTerminal};
 
 /// Run operations in one transaction
 ///
@@ -35,7 +35,15 @@ impl Args {
             return Err(CliError::bad_args("txn command does not accept argument"));
         }
         let session = context.session()?;
-        let request = read(&mut io::stdin().lock(), self.interactive, context.personality)?;
+        let mut input = BufReader::new(io::stdin());
+        let request = read(&mut input, self.interactive, context.personality)?;
+        // A person, or a script for etcdctl, may wait for the result before it ends the input.
+        let reads_to_end = context.personality == Personality::Quorate && !self.interactive && !io::stdin().is_terminal();
+        let has_more = if reads_to_end { has_text(input)? } else { has_text(input.buffer())? };
+        if has_more {
+            let remedy = "Write one transaction, with no empty line inside a block";
+            ignored::report(context.personality, "the lines after the third block have no effect", remedy)?;
+        }
         // Without a time limit: after a timeout it would be unknown whether the transaction was
         // executed.
         let reply = call!(session.client, AtMostOnce, kv.txn(request), until = None).await?;
@@ -56,13 +64,19 @@ fn read(input: &mut dyn BufRead, interactive: bool, personality: Personality) ->
     }
     prompt("success requests (get, put, del):")?;
     for line in block(input)? {
-        request.success.push(script::operation(&line)?);
+        request.success.push(script::operation(&line, personality)?);
     }
     prompt("failure requests (get, put, del):")?;
     for line in block(input)? {
-        request.failure.push(script::operation(&line)?);
+        request.failure.push(script::operation(&line, personality)?);
     }
     Ok(request)
+}
+
+/// Whether the input has anything but white space.
+fn has_text(input: impl BufRead) -> Result<bool, CliError> {
+    let first = input.bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace));
+    Ok(first.transpose().map_err(|error| CliError::caused(Kind::InvalidInput, error))?.is_some())
 }
 
 /// Reads the lines before the next empty line.

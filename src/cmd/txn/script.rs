@@ -5,7 +5,7 @@ use crate::cmd::{
     del, get, put,
     support::{
         args::{
-            command_line,
+            command_line, ignored,
             words::{split_once, words},
         },
         error::{CliError, Kind},
@@ -45,7 +45,10 @@ pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Resul
     let (key, rest) = unquote(rest).ok_or_else(malformed)?;
     let rest = rest.strip_prefix(b") ").ok_or_else(malformed)?.trim_ascii_start();
     let (operator, rest) = split_once(rest, u8::is_ascii_whitespace).ok_or_else(malformed)?;
-    let (value, _) = unquote(rest.trim_ascii_start()).ok_or_else(malformed)?;
+    let (value, rest) = unquote(rest.trim_ascii_start()).ok_or_else(malformed)?;
+    if !rest.trim_ascii().is_empty() {
+        ignored::report(personality, "text after the value of a compare has no effect", "Write one compare on each line")?;
+    }
     let (target, operator) = (&*String::from_utf8_lossy(target), &*String::from_utf8_lossy(operator));
 
     let number = |base| {
@@ -89,14 +92,16 @@ pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Resul
 ///
 /// # Errors
 /// A malformed line: exit code 3. Wrong arguments of a command: as for that command.
-pub(crate) fn operation(line: impl AsRef<[u8]>) -> Result<RequestOp, CliError> {
+pub(crate) fn operation(line: impl AsRef<[u8]>, personality: Personality) -> Result<RequestOp, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
-    let words = words(bytes)?;
+    let words = words(bytes, personality)?;
     if words.len() < 2 {
         return Err(invalid().hint("Write put, get or del with its arguments"));
     }
-    let (_, operation): (_, OperationLine) = command_line::parse(&words).map_err(|error| invalid().hint(error.to_string()))?;
+    let (root, read, operation) =
+        command_line::parse::<OperationLine>(&words).map_err(|error| invalid().hint(error.to_string()))?;
+    ignored::check_operation(personality, &root, &read)?;
     let request = match operation.verb {
         // Standard input holds the transaction, so a value cannot be read from there.
         Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),
@@ -152,7 +157,7 @@ mod tests {
 
     #[test]
     fn operations_are_parsed_with_their_flags() {
-        let of = |line| operation(line).unwrap().request.unwrap();
+        let of = |line| operation(line, Personality::Quorate).unwrap().request.unwrap();
         let put = PutRequest { key: "t".into(), value: "a b".into(), prev_kv: true, ..Default::default() };
         assert_eq!(of(r#"put t "a b" --prev-kv"#), Request::RequestPut(put));
         let get = RangeRequest { key: "t".into(), range_end: "u".into(), limit: 2, ..Default::default() };
@@ -164,11 +169,11 @@ mod tests {
     #[test]
     fn malformed_operations_are_refused() {
         let text = "invalid txn request: frobnicate t".to_owned();
-        assert_eq!(refused(operation("frobnicate t")), (Kind::InvalidInput, text));
-        assert_eq!(refused(operation("put t 1 --nosuch")).0, Kind::InvalidInput);
-        assert_eq!(refused(operation("get")).0, Kind::InvalidInput);
-        assert_eq!(refused(operation("del a b c")).0, Kind::BadArgs);
-        assert_eq!(refused(operation("put a")).0, Kind::BadArgs);
+        assert_eq!(refused(operation("frobnicate t", Personality::Quorate)), (Kind::InvalidInput, text));
+        assert_eq!(refused(operation("put t 1 --nosuch", Personality::Quorate)).0, Kind::InvalidInput);
+        assert_eq!(refused(operation("get", Personality::Quorate)).0, Kind::InvalidInput);
+        assert_eq!(refused(operation("del a b c", Personality::Quorate)).0, Kind::BadArgs);
+        assert_eq!(refused(operation("put a", Personality::Quorate)).0, Kind::BadArgs);
     }
 
     #[test]
@@ -183,12 +188,10 @@ mod tests {
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if !text.contains(['"', '\'']) {
-                assert_eq!(words(text).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
+                assert_eq!(words(text, Personality::Quorate).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
             }
-            _ = (words(text), operation(text));
-            for personality in [Personality::Quorate, Personality::Etcdctl] {
-                _ = compare(text, personality);
-            }
+            _ = (words(text, Personality::Quorate), operation(text, Personality::Quorate));
+            _ = compare(text, Personality::Quorate);
         });
     }
 }

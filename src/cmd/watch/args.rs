@@ -69,7 +69,7 @@ pub(crate) fn from_arguments(
 /// # Errors
 /// Wrong arguments: exit code 128.
 pub(crate) fn from_line(words: &[OsString], environment: &Environment) -> Result<Result<Watch, CliError>, CliError> {
-    let (read, line): (_, InteractiveLine) = command_line::parse(words).map_err(|error| CliError::bad_args(error.to_string()))?;
+    let (_, read, line) = command_line::parse::<InteractiveLine>(words).map_err(|error| CliError::bad_args(error.to_string()))?;
     let (args, command) = split(line.args, read.before_dashes)?;
     watch(args, command, &line.options, environment)
 }

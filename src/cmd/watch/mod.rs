@@ -14,6 +14,7 @@ use super::support::{
     context::{Context, Session},
     error::{CliError, Kind, note},
     output::Reply,
+    personality::Personality,
     watcher::{Watch, Watcher, reason},
 };
 use args::Options;
@@ -53,7 +54,7 @@ impl Args {
             args::Environment { key: variable("ETCDCTL_WATCH_KEY"), range_end: variable("ETCDCTL_WATCH_RANGE_END") };
         environment.check()?;
         if self.interactive {
-            return interactive(&context.session()?, &environment).await;
+            return interactive(&context.session()?, &environment, context.personality).await;
         }
         let watch = args::from_arguments(self.args, context.line.before_dashes, &self.options, &environment)?;
         let session = context.session()?;
@@ -69,7 +70,7 @@ impl Args {
 }
 
 /// Runs commands from standard input until it ends.
-async fn interactive(session: &Session, environment: &args::Environment) -> Result<(), CliError> {
+async fn interactive(session: &Session, environment: &args::Environment, personality: Personality) -> Result<(), CliError> {
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
     let mut watcher = Watcher::new(&session.client);
     loop {
@@ -79,7 +80,7 @@ async fn interactive(session: &Session, environment: &args::Environment) -> Resu
                 let Some(line) = line else {
                     return Err(CliError::new(Kind::InvalidInput, "error reading watch request line: EOF"));
                 };
-                command(&line, &mut watcher, environment)?;
+                command(&line, &mut watcher, environment, personality)?;
             }
             (watch, reply) = watcher.next() => show(session, &watch, &reply).await?,
         }
@@ -90,8 +91,13 @@ async fn interactive(session: &Session, environment: &args::Environment) -> Resu
 ///
 /// # Errors
 /// A `watch` line with wrong arguments ends the program: exit code 128.
-fn command(line: &[u8], watcher: &mut Watcher<'_>, environment: &args::Environment) -> Result<(), CliError> {
-    let mut words = words(line)?.into_iter();
+fn command(
+    line: &[u8],
+    watcher: &mut Watcher<'_>,
+    environment: &args::Environment,
+    personality: Personality,
+) -> Result<(), CliError> {
+    let mut words = words(line, personality)?.into_iter();
     let line = String::from_utf8_lossy(line);
     match words.next().as_deref().map(OsStrExt::as_bytes) {
         Some(b"watch") => {

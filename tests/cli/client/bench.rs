@@ -101,6 +101,21 @@ async fn user_logs_in_again_when_the_token_is_refused() {
 }
 
 #[tokio::test]
+async fn load_fails_unless_it_has_put_all_keys() {
+    let cluster = Cluster::single().await;
+    let interrupted = Running::start(&mut bench(&cluster, "load --total=1000000 --rate=200"));
+    wait_for_writes(&cluster).await;
+    interrupted.signal(Signal::INT);
+    assert_eq!(interrupted.finish().await.1, Some(1));
+
+    let cluster = Cluster::single().await;
+    stdout(&mut quorate(&cluster.endpoints(), &["put", "0", "v"])).await;
+    stdout(&mut quorate(&cluster.endpoints(), &["quota", "set", "0", "--keys=5"])).await;
+    let (code, _, error) = run(&mut bench(&cluster, "load --total=10")).await;
+    assert_eq!((code, error.as_str()), (1, "Error: the store has only a part of the keys; run the command again\n"));
+}
+
+#[tokio::test]
 async fn csv_has_a_row_for_each_round_and_part() {
     let cluster = Cluster::single().await;
     let mut command = bench(&cluster, "txn-mixed --rw-ratio=0 --total=5 --rounds=2 --pause=0 -ocsv --vs");

@@ -46,7 +46,7 @@ async fn every_verb_prints_the_reports_of_etcd() {
         ("range --prefix --stream --total 3", "bench with linearizable range\n<3>"),
         ("txn-put --total 2 --txn-ops 2 --key-space-size 4", "<2>\n"),
         ("txn-put --total 2 --txn-ops 200 --key-space-size 200", "\nError distribution:\n  .2.\tetcdserver: too many .+\n\n"),
-        ("txn-mixed k --total 4 --rw-ratio 1e9", "bench .+\nTotal Read Ops: 4\nDetails:<4>\nTotal Write Ops: 0\nDetails:\n"),
+        ("txn-mixed --total 4 --rw-ratio 1e9", "bench .+\nTotal Read Ops: 4\nDetails:<4>\nTotal Write Ops: 0\nDetails:\n"),
         ("lease-keepalive --total 5", "<5>"),
         (
             "watch --streams 2 --watch-per-stream 3 --watched-key-total 2 --put-total 4",
@@ -59,6 +59,13 @@ async fn every_verb_prints_the_reports_of_etcd() {
         let (code, out, error) = run(&mut benchmark(&cluster, words)).await;
         assert_eq!((code, error.as_str()), (0, ""), "{words}");
         assert!(Regex::new(&format!("^{expected}$")).unwrap().is_match(&outline(&out)), "{words}: {out}");
+    }
+    for (words, warning) in [
+        ("txn-mixed k --total 1", "Warning: txn-mixed uses no arguments. "),
+        ("range a z --prefix --total 1", "Warning: bench range --prefix uses only 1 of its 2 arguments. "),
+    ] {
+        let (code, _, error) = run(&mut benchmark(&cluster, words)).await;
+        assert!(code == 0 && error.starts_with(warning), "{words}: {error}");
     }
     for words in ["put --nosuch", "nosuch", "range", "range a --paginate --limit 1", "stm --keys-per-txn 2", "stm --isolation x"]
     {

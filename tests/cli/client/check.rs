@@ -54,3 +54,13 @@ async fn datascale_reports_memory_after_compaction_and_defragmentation() {
     assert!(out.starts_with(&expected) && out.ends_with(" MB.\n"), "{out}");
     assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().count, 0);
 }
+
+#[tokio::test]
+async fn interrupted_perf_has_no_verdict_under_our_name() {
+    let cluster = Cluster::single().await;
+    let check = Running::start(&mut quorate(&cluster.endpoints(), &["check", "perf"]));
+    wait_for_writes(&cluster).await;
+    check.signal(Signal::INT);
+    assert_eq!(check.finish().await, (Vec::new(), Some(5)));
+    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().count, 0);
+}

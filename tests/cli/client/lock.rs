@@ -49,7 +49,7 @@ async fn lock_runs_a_command_and_returns_its_exit_code() {
         (&["lock", "a", "--", "sh", "-c", "kill -9 $$"], 255, "Error: signal: killed\n"),
         (&["lock", "a", "nope"], 1, "Error: exec: \"nope\": executable file not found in $PATH\n"),
         (&["lock", "a", "/no/such"], 1, "Error: fork/exec /no/such: no such file or directory\n"),
-        (&["lock", "a", "true", "--ttl", "0"], 0, ""),
+        (&["lock", "a", "--ttl", "0", "true"], 0, ""),
         (&["lock"], 128, "Error: lock takes a lock name argument and an optional command to execute\n"),
         (&["elect"], 128, "Error: elect takes one election name argument and an optional proposal argument\n"),
         (&["elect", "a", "b", "c"], 128, "Error: elect takes one election name argument and an optional proposal argument\n"),
@@ -310,4 +310,13 @@ async fn command_that_loses_its_lock_fails_only_under_our_name() {
     assert_eq!(run_to_end(&mut etcdctl(&cluster.endpoints(), &args)).await.0, Some(0));
     let (code, _, errors) = run_to_end(&mut quorate(&cluster.endpoints(), &args)).await;
     assert!(code == Some(1) && errors.ends_with("the lock was lost while the command ran\n"), "{errors}");
+}
+
+#[tokio::test]
+async fn etcdctl_warns_when_the_lock_is_lost() {
+    let cluster = Cluster::single().await;
+    let script =
+        "quorate lease revoke ${ETCD_LOCK_KEY#a/} >/dev/null; until [ -s warning ] || [ ! -e warning ]; do sleep 0.02; done";
+    let line = format!("quorate etcdctl lock --ttl 3 a -- sh -c '{script}' 2>warning && cat warning");
+    assert_eq!(crate::common::shell::run(&cluster, &line).await, "Warning: the lock is lost, and the command still runs\n");
 }

@@ -37,7 +37,9 @@ async fn password_prompts_match_etcdctl() {
     let different = run(&["user", "passwd", "ann"], "one\ntwo\n").await;
     assert_eq!(different, expected(128, new, "Error: given passwords are different\n"));
     assert_eq!(run(&["user", "add", "eve"], "").await, expected(128, "Password of eve: \n", "Error: empty password\n"));
-    assert_eq!(run(&["user", "add", "eve", "--interactive=false"], "word more\n").await, expected(0, "User eve created\n", ""));
+    let (code, out, warning) = run(&["user", "add", "eve", "--interactive=false"], "word more\n").await;
+    assert_eq!((code, out.as_str()), (Some(0), "User eve created\n"));
+    assert!(warning.starts_with("Warning: --interactive=false uses only the first word"), "{warning}");
     // With `--no-password` the name may contain a colon.
     assert_eq!(run(&["user", "add", "a:b", "--no-password"], "").await, expected(0, "User a:b created\n", ""));
     assert_eq!(run(&["user", "add", ":b"], "").await, expected(128, "", "Error: empty user name is not allowed\n"));
@@ -66,7 +68,8 @@ async fn token_takes_precedence_over_user() {
         stdout(&mut etcdctl(&endpoints, args)).await;
     }
     let run = async |args: &[&str]| run_with_input(&mut etcdctl(&endpoints, args), "").await;
-    let invalid = expected(1, "", "Error: etcdserver: invalid auth token\n");
+    let warning = "Warning: --user has no effect with --auth-jwt-token. Leave out one of them\n";
+    let invalid = expected(1, "", &format!("{warning}Error: etcdserver: invalid auth token\n"));
     assert_eq!(run(&["--user=root:x", "--auth-jwt-token=none", "get", "k"]).await, invalid);
     assert_eq!(run(&["--user=root:x", "put", "k", "v"]).await, expected(0, "OK\n", ""));
     let no_user = expected(1, "", "Error: etcdserver: user name is empty\n");
@@ -81,11 +84,11 @@ async fn revoked_permission_is_printed_as_typed() {
     let run = async |args: &[&str]| run_with_input(&mut etcdctl(&endpoints, args), "").await;
     stdout(&mut etcdctl(&endpoints, &["role", "add", "r"])).await;
     let updated = expected(0, "Role r updated\n", "");
-    assert_eq!(run(&["role", "grant-permission", "r", "read", "a", "c", "more"]).await, updated);
+    assert_eq!(run(&["role", "grant-permission", "r", "read", "a", "c"]).await, updated);
     assert_eq!(run(&["role", "grant-permission", "r", "read", ""]).await, updated);
     assert_eq!(run(&["role", "grant-permission", "r", "read", "--prefix", ""]).await, updated);
     let revoke = async |args: &[&str]| run(&[&["role", "revoke-permission", "r"], args].concat()).await;
-    assert_eq!(revoke(&["a", "c", "more"]).await, expected(0, "Permission of range [a, c) is revoked from role r\n", ""));
+    assert_eq!(revoke(&["a", "c"]).await, expected(0, "Permission of range [a, c) is revoked from role r\n", ""));
     assert_eq!(revoke(&[""]).await, expected(0, "Permission of key  is revoked from role r\n", ""));
     assert_eq!(revoke(&["--prefix", ""]).await, expected(0, "Permission of range [, <open ended> is revoked from role r\n", ""));
 }

@@ -36,6 +36,7 @@ transcripts!(
     export,
     get,
     help,
+    ignored_input,
     import,
     install,
     lease,

@@ -38,6 +38,8 @@ pub(crate) struct Line {
     pub args: Vec<OsString>,
     /// Number of `args` before a `--`, if there was one.
     pub before_dashes: Option<usize>,
+    /// Number of `args` before the last flag.
+    pub before_last_flag: usize,
     /// Whether help was requested: `Some(true)` by `--help`, `Some(false)` by the short `-h`.
     pub help: Option<bool>,
 }
@@ -90,15 +92,16 @@ fn flag_with_value(name: &str, value: &OsStr) -> OsString {
 }
 
 /// Reads a line that is not the program's own command line into the structure that defines it.
+/// Returns the definitions, the line and the structure.
 ///
 /// # Errors
 /// As [`read`] and [`Line::fill`].
-pub(crate) fn parse<C: Parser>(words: &[OsString]) -> Result<(Line, C), CliError> {
+pub(crate) fn parse<C: Parser>(words: &[OsString]) -> Result<(Command, Line, C), CliError> {
     let mut root = C::command();
     root.build();
     let line = read(&root, Personality::Quorate, words)?;
     let filled = line.fill(&root)?;
-    Ok((line, filled))
+    Ok((root, line, filled))
 }
 
 /// Reads a command line without the program's name. `root` has the definitions and must have been
@@ -137,8 +140,10 @@ pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) 
             line.before_dashes = Some(line.args.len());
             line.args.extend(words.by_ref());
         } else if let Some(flag) = bytes.strip_prefix(b"--") {
+            line.before_last_flag = line.args.len();
             read_long(command, personality, flag, &mut words, &mut line)?;
         } else if bytes.len() > 1 && bytes[0] == b'-' {
+            line.before_last_flag = line.args.len();
             match personality {
                 Personality::Etcd => read_long(command, personality, &bytes[1..], &mut words, &mut line)?,
                 _ => read_short(command, &bytes[1..], &mut words, &mut line)?,
@@ -270,14 +275,14 @@ fn usage(text: String) -> CliError {
 }
 
 /// The flag of that name. Flags that are hidden for this program do not exist.
-fn find_long<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
+pub(super) fn find_long<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
     let is_named =
         |arg: &Arg| arg.get_long() == Some(name) || arg.get_all_aliases().is_some_and(|aliases| aliases.contains(&name));
     command.get_arguments().find(|arg| is_named(arg) && name != "help" && !arg.is_hide_set())
 }
 
 /// Whether a flag needs no value: without one it means true, and a value can only follow a `=`.
-fn is_switch(arg: &Arg) -> bool {
+pub(super) fn is_switch(arg: &Arg) -> bool {
     matches!(arg.get_action(), ArgAction::SetTrue)
         || (matches!(arg.get_action(), ArgAction::Set) && arg.get_num_args().is_some_and(|n| n.min_values() == 0))
 }

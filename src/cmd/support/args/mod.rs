@@ -3,14 +3,16 @@
 //! - [`command_line`] reads a command line and passes it to clap in one canonical form.
 //! - [`global`] has the flags of every client command, and their `ETCDCTL_` variables.
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
+//! - [`ignored`] refuses input that a command would ignore, or warns of it.
 //! - [`operands`] knows which arguments are keys, members, leases, users or roles.
-//! - [`unused_args`] accepts positional arguments that a command ignores.
+//! - [`unused_args`] lets clap accept extra arguments, which etcdctl tolerates.
 //!
 //! Each command declares its flags in its own file. The table of server flags is `serve/flags.rs`.
 
 pub(crate) mod command_line;
 pub(crate) mod extensions;
 pub(crate) mod global;
+pub(crate) mod ignored;
 pub(crate) mod operands;
 pub(crate) mod unused_args;
 pub(crate) mod words;

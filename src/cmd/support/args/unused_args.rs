@@ -2,7 +2,8 @@
 
 use std::ffi::OsString;
 
-/// Extra arguments. etcdctl ignores them for most commands, so they are accepted and hidden.
+/// Extra arguments. etcdctl ignores them for most commands, so clap must accept them. The
+/// command refuses them, or has a rule in [`super::ignored`].
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct UnusedArgs {
     /// Not used

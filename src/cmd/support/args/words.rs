@@ -1,8 +1,10 @@
 //! Splits a line of `txn` or of an interactive `watch` into words, as etcdctl does.
 
+use super::ignored;
 use crate::cmd::support::{
     error::{CliError, Kind},
     gotext::unquote,
+    personality::Personality,
 };
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
@@ -10,8 +12,9 @@ use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 /// which may not. Quotes have a meaning only at the start of a word.
 ///
 /// # Errors
-/// A double-quoted word with a wrong escape: exit code 3.
-pub(crate) fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
+/// A double-quoted word with a wrong escape: exit code 3. For a quote that is not closed, see
+/// [`ignored::report`].
+pub(crate) fn words(line: impl AsRef<[u8]>, personality: Personality) -> Result<Vec<OsString>, CliError> {
     let mut words = Vec::new();
     let mut rest = line.as_ref().trim_ascii_start();
     while let Some(first) = rest.first() {
@@ -23,8 +26,8 @@ pub(crate) fn words(line: impl AsRef<[u8]>) -> Result<Vec<OsString>, CliError> {
                 let (word, tail) = split_once(&rest[1..], |&byte| byte == b'\'').expect("a closing quote was found");
                 (word.into(), tail)
             }
-            // A quote without a closing quote is ignored.
             b'"' | b'\'' => {
+                ignored::report(personality, "a quote that is not closed has no effect", "Close it on the same line")?;
                 rest = rest[1..].trim_ascii_start();
                 continue;
             }
@@ -59,10 +62,12 @@ mod tests {
 
     #[test]
     fn words_are_split_outside_quotes() {
-        let of = |line| words(line).unwrap().into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>();
+        let of = |line| {
+            words(line, Personality::Etcdctl).unwrap().into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>()
+        };
         assert_eq!(of(r#"  put a "b \"c\"\n" 'd "e' f"#), ["put", "a", "b \"c\"\n", "d \"e", "f"]);
         assert_eq!(of(r#"a"b c"#), ["a\"b", "c"]);
         assert_eq!(of(r#"put "a"#), ["put", "a"]);
-        assert_eq!(words(r#"put "\q""#).unwrap_err().kind(), Kind::InvalidInput);
+        assert_eq!(words(r#"put "\q""#, Personality::Etcdctl).unwrap_err().kind(), Kind::InvalidInput);
     }
 }

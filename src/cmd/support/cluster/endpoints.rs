@@ -3,22 +3,43 @@
 use crate::cmd::support::{
     client::{Client, call},
     context::Context,
-    error::{CliError, Kind},
+    error::{CliError, Kind, note},
 };
 use quorate_proto::etcdserverpb::MemberListRequest;
 
-/// The endpoints of the command line, or with `cluster` the client URLs of all members.
+/// The endpoints of the command line, or with `cluster` the client URLs of all members. It warns of
+/// members that have none.
 ///
 /// # Errors
 /// The member list cannot be fetched: exit code 1.
 pub(crate) async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<String>, CliError> {
+    Ok(find_endpoints(context, cluster).await?.urls)
+}
+
+/// The result of [`find_endpoints`].
+pub(crate) struct Endpoints {
+    pub urls: Vec<String>,
+    /// Whether no member is left out.
+    pub is_complete: bool,
+}
+
+/// Like [`endpoints`], and also returns whether a member is left out.
+pub(crate) async fn find_endpoints(context: &Context, cluster: bool) -> Result<Endpoints, CliError> {
     if !cluster {
-        return Ok(context.global.endpoints.clone());
+        return Ok(Endpoints { urls: context.global.endpoints.clone(), is_complete: true });
     }
     let request = MemberListRequest { linearizable: true };
     let client = Client::new(&context.global)?;
     let list = call!(client, Idempotent, cluster.member_list(request)).await.map_err(|error| {
         CliError::new(Kind::General, format!("failed to fetch endpoints from etcd cluster member list: {error}"))
     })?;
-    Ok(list.members.into_iter().flat_map(|member| member.client_ur_ls).collect())
+    let mut found = Endpoints { urls: Vec::new(), is_complete: true };
+    for member in list.members {
+        if member.client_ur_ls.is_empty() {
+            note(format_args!("Warning: member {:x} is left out, because it has not published a client URL", member.id));
+            found.is_complete = false;
+        }
+        found.urls.extend(member.client_ur_ls);
+    }
+    Ok(found)
 }

@@ -8,6 +8,7 @@ use crate::cmd::support::{
     error::{CliError, Kind},
 };
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use quorate_proto::{
     etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},
     metadata::{ETCD_MODE, QUORATE, WAS_REMOVED},
@@ -25,8 +26,8 @@ pub(crate) struct ClusterStatus {
     pub reply: MemberListResponse,
     pub view: View,
     /// Whether [`StatusCollector::checking_removal_of`]'s member was removed from the cluster.
-    /// etcd's servers do not report that.
-    pub was_removed: bool,
+    /// `None` from etcd's servers, which do not report that.
+    pub was_removed: Option<bool>,
 }
 
 /// Fetches the cluster's status repeatedly, and learns the addresses of the members on the way.
@@ -79,7 +80,7 @@ impl StatusCollector {
     /// The member list cannot be fetched.
     pub(crate) async fn fetch(&mut self, linearizable: bool) -> Result<ClusterStatus, RpcError> {
         let request = MemberListRequest { linearizable };
-        let was_removed = AtomicBool::new(false);
+        let was_removed = Mutex::new(None);
         let list = self
             .client
             .call(Retry::Idempotent, request, async |connection, mut request| {
@@ -88,7 +89,7 @@ impl StatusCollector {
                 }
                 let reply = connection.cluster().member_list(request).await?;
                 let answer = reply.metadata().get_bin(WAS_REMOVED).and_then(|answer| answer.to_bytes().ok());
-                was_removed.store(answer.is_some_and(|answer| *answer == *b"true"), Ordering::Relaxed);
+                *was_removed.lock() = answer.map(|answer| *answer == *b"true");
                 Ok(reply)
             })
             .await;

@@ -133,10 +133,6 @@ impl EtcdService {
         if hex_header(&head.headers, "x-raft-to") != Some(self.ids.member_id) {
             return Err((StatusCode::PRECONDITION_FAILED, "to field mismatch".into()));
         }
-        let version = head.headers.get("x-server-version").and_then(|version| version.to_str().ok());
-        if !version.is_some_and(is_supported_etcd) {
-            return Err((StatusCode::PRECONDITION_FAILED, "incompatible version".into()));
-        }
         let peer = self.outbox.as_ref().and_then(|outbox| outbox.peer(from));
         let peer = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?;
         let frames = peer.streams.open(kind);

@@ -1,0 +1,219 @@
+//! Input that a command would ignore: extra arguments, and flags without effect.
+//!
+//! `quorate` refuses such input before it changes anything. Under the names of etcd's programs the
+//! command warns and runs, because scripts that work with etcd must keep working.
+//!
+//! [`check`] applies the rules of this file to a command line. A command that finds such input
+//! elsewhere, such as on standard input, calls [`report`].
+
+use super::command_line::{Line, command_at, find_long, is_switch};
+use crate::cmd::support::{
+    error::{CliError, note},
+    gotext::parse_bool,
+    personality::Personality,
+};
+use clap::{ArgAction, Command};
+use std::ffi::OsStr;
+
+/// When a command would ignore a part of its line.
+enum Rule {
+    /// It uses at most this number of positional arguments.
+    ArgumentsMax(usize),
+    /// With this flag, it uses at most this number of positional arguments.
+    ArgumentsMaxWith(&'static str, usize),
+    /// Each of these flags has no effect without the other flag.
+    Needs(&'static [&'static str], &'static str),
+    /// Each of these flags has no effect with the other flag, which may have the form `name=value`.
+    OverriddenBy(&'static [&'static str], &'static str),
+    /// A negative value of these flags would be replaced by another one.
+    NotNegative(&'static [&'static str]),
+}
+
+use Rule::{ArgumentsMax, ArgumentsMaxWith, Needs, NotNegative, OverriddenBy};
+
+/// The rules for every command that has these flags.
+const COMMON_RULES: &[Rule] = &[
+    Needs(&["password"], "user"),
+    Needs(&["discovery-srv-name"], "discovery-srv"),
+    OverriddenBy(&["user"], "auth-jwt-token"),
+    OverriddenBy(&["write-out"], "output"),
+    OverriddenBy(&["hex"], "decode"),
+    NotNegative(&["rev", "to-rev", "limit", "ttl"]),
+];
+
+/// The rules of commands. Those of a group, such as `bench`, apply to all its subcommands.
+const RULES: &[(&str, Rule)] = &[
+    ("bench", Needs(&["rounds", "pause"], "vs")),
+    ("bench", Needs(&["compact-index-delta"], "compact-interval")),
+    ("bench mvcc", Needs(&["txn-ops"], "txn")),
+    ("bench range", ArgumentsMaxWith("prefix", 1)),
+    ("bench range", OverriddenBy(&["paginate"], "stream")),
+    ("cert check", Needs(&["host", "for"], "cert")),
+    ("cert check", OverriddenBy(&["host"], "for=client")),
+    ("check", ArgumentsMax(0)),
+    ("defrag", ArgumentsMax(0)),
+    ("downgrade cancel", ArgumentsMax(0)),
+    ("endpoint", ArgumentsMax(0)),
+    ("gateway", Needs(&["trusted-ca-file"], "discovery-srv")),
+    ("get", ArgumentsMax(2)),
+    ("get", OverriddenBy(&["print-value-only"], "keys-only")),
+    ("get", OverriddenBy(&["limit", "order", "sort-by"], "count-only")),
+    ("get", OverriddenBy(&["min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev"], "count-only")),
+    ("grpc-proxy", Needs(&["self-signed-cert-validity"], "auto-tls")),
+    ("lease list", ArgumentsMax(0)),
+    ("make-mirror", Needs(&["dest-password"], "dest-user")),
+    ("member add", Needs(&["timeout"], "wait")),
+    ("member list", ArgumentsMax(0)),
+    ("options", ArgumentsMax(0)),
+    ("put", ArgumentsMax(2)),
+    ("role grant-permission", ArgumentsMax(4)),
+    ("role revoke-permission", ArgumentsMax(3)),
+    ("status", Needs(&["interval"], "watch")),
+    ("user add", OverriddenBy(&["new-user-password"], "no-password")),
+    ("version", ArgumentsMax(0)),
+    ("watch", ArgumentsMaxWith("interactive", 0)),
+    ("watch", OverriddenBy(&["prefix", "rev", "prev-kv", "progress-notify"], "interactive")),
+];
+
+/// Flags of `get` that have no effect in a transaction.
+const NOT_IN_TRANSACTIONS: [&str; 2] = ["print-value-only", "stream"];
+
+/// Refuses input that would be ignored, or warns of it under the names of etcd's programs.
+///
+/// # Errors
+/// Under the name `quorate`: exit code 128.
+pub(crate) fn report(personality: Personality, problem: &str, remedy: &str) -> Result<(), CliError> {
+    if personality == Personality::Quorate {
+        return Err(CliError::bad_args(problem).hint(remedy));
+    }
+    note(format_args!("Warning: {problem}. {remedy}"));
+    Ok(())
+}
+
+/// Reports each part of a line that its command would ignore.
+///
+/// `given` is the line as it was typed. `complete` also has the flags from the environment or from
+/// the shell. These are defaults for many commands, so they need not have an effect.
+///
+/// # Errors
+/// As [`report`].
+pub(crate) fn check(personality: Personality, root: &Command, given: &Line, complete: &Line) -> Result<(), CliError> {
+    // Client commands are named without their program, and those of tools such as `bench` with it.
+    let tool = Some(root.get_name()).filter(|name| *name != personality.program());
+    let name = tool.into_iter().chain(given.path.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
+    Checker { personality, name: &name, command: command_at(root, &given.path), given, complete }.run()
+}
+
+/// Like [`check`], for an operation in a transaction.
+///
+/// # Errors
+/// As [`report`].
+pub(crate) fn check_operation(personality: Personality, root: &Command, line: &Line) -> Result<(), CliError> {
+    let help = line.help.map(|_| "help");
+    for flag in NOT_IN_TRANSACTIONS.into_iter().filter(|flag| line.has(flag)).chain(help) {
+        report(personality, &format!("--{flag} has no effect in a transaction"), "Leave it out")?;
+    }
+    Checker { personality, name: &line.path.join(" "), command: command_at(root, &line.path), given: line, complete: line }.run()
+}
+
+/// Reports flags in the command of `lock`, which that command would not get. It must be called
+/// before help is printed: `lock name df -h` does not ask for that.
+///
+/// # Errors
+/// As [`report`].
+pub(crate) fn check_lock(personality: Personality, line: &Line) -> Result<(), CliError> {
+    if line.path == ["lock"] && line.before_last_flag > 1 {
+        let remedy = "Put the flags of lock first, and then -- before the command";
+        report(personality, "flags after the command are not passed to it", remedy)?;
+    }
+    Ok(())
+}
+
+struct Checker<'a> {
+    personality: Personality,
+    /// The name of the command, with those of its groups.
+    name: &'a str,
+    command: &'a Command,
+    given: &'a Line,
+    complete: &'a Line,
+}
+
+impl Checker<'_> {
+    fn run(&self) -> Result<(), CliError> {
+        let own_rules = RULES.iter().filter(|(group, _)| format!("{} ", self.name).starts_with(&format!("{group} ")));
+        own_rules.map(|(_, rule)| rule).chain(COMMON_RULES).try_for_each(|rule| self.apply(rule))?;
+        self.check_repeated_flags()
+    }
+
+    fn apply(&self, rule: &Rule) -> Result<(), CliError> {
+        match *rule {
+            ArgumentsMax(max) => self.check_arguments(self.name, max),
+            ArgumentsMaxWith(flag, max) if self.is_set(flag) => self.check_arguments(&format!("{} --{flag}", self.name), max),
+            Needs(flags, other) if !self.is_set(other) => self.given_among(flags).try_for_each(|(flag, _)| {
+                let problem = format!("--{flag} has no effect without --{other}");
+                report(self.personality, &problem, &format!("Add --{other}, or leave out --{flag}"))
+            }),
+            OverriddenBy(flags, other) if self.is_set(other) => self.given_among(flags).try_for_each(|(flag, _)| {
+                report(self.personality, &format!("--{flag} has no effect with --{other}"), "Leave out one of them")
+            }),
+            NotNegative(flags) => {
+                let mut negative = self.given_among(flags).filter(|(_, value)| value.as_encoded_bytes().starts_with(b"-"));
+                negative.try_for_each(|(flag, _)| {
+                    report(self.personality, &format!("a negative --{flag} has no meaning"), "Give a positive number")
+                })
+            }
+            ArgumentsMaxWith(..) | Needs(..) | OverriddenBy(..) => Ok(()),
+        }
+    }
+
+    /// The text has no arguments, because they may be parts of a secret.
+    fn check_arguments(&self, name: &str, max: usize) -> Result<(), CliError> {
+        match self.given.args.len() {
+            count if count <= max => Ok(()),
+            _ if max == 0 => report(self.personality, &format!("{name} uses no arguments"), "Leave them out"),
+            count => {
+                let problem = format!("{name} uses only {max} of its {count} arguments");
+                report(self.personality, &problem, "Leave out the others, or put an argument with spaces in quotes")
+            }
+        }
+    }
+
+    /// Reports flags of which only the last value counts. Global flags may be repeated, so that a
+    /// line can override those of an alias.
+    fn check_repeated_flags(&self) -> Result<(), CliError> {
+        for arg in self.command.get_arguments() {
+            let Some(flag) = arg.get_long() else { continue };
+            let may_repeat = arg.is_global_set() || is_switch(arg) || matches!(arg.get_action(), ArgAction::Append);
+            let mut values = self.given.flags.iter().filter(|(name, _)| name == flag).map(|(_, value)| value);
+            if !may_repeat && values.next().is_some_and(|first| values.any(|value| value != first)) {
+                report(self.personality, &format!("--{flag} has several values, and only the last one counts"), "Give it once")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns those of the flags that were typed, with their values.
+    fn given_among(&self, flags: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &OsStr)> {
+        flags.iter().filter_map(|flag| Some((*flag, value_of(self.command, self.given, flag)?)))
+    }
+
+    /// Whether a flag is set, from any source. For `name=value`, it must have that value.
+    fn is_set(&self, flag: &str) -> bool {
+        match flag.split_once('=') {
+            Some((name, wanted)) => value_of(self.command, self.complete, name).is_some_and(|value| value == wanted),
+            None => value_of(self.command, self.complete, flag).is_some(),
+        }
+    }
+}
+
+/// Returns the value of a flag, unless it is empty or the default, or the switch is off.
+fn value_of<'l>(command: &Command, line: &'l Line, flag: &str) -> Option<&'l OsStr> {
+    let arg = find_long(command, flag)?;
+    let (_, value) = line.flags.iter().rfind(|(name, _)| name == flag)?;
+    let is_set = if is_switch(arg) {
+        parse_bool(&value.to_string_lossy()) == Ok(true)
+    } else {
+        !value.is_empty() && arg.get_default_values().iter().all(|default| default.as_os_str() != value)
+    };
+    is_set.then_some(value)
+}
