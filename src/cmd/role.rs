@@ -7,6 +7,7 @@ use super::support::{
     error::CliError,
     key::{self, bytes, prefix_end, text, texts},
     output::{AuthReply, Reply, write_range},
+    personality::Personality,
 };
 use bytes::Bytes;
 use quorate_proto::{
@@ -82,7 +83,7 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// The key and range end of a request. An empty key with one of the flags means all keys.
-    fn range(self, context: &Context, words: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
+    fn range(self, personality: Personality, words: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
         let open = || Bytes::from_static(&[0]);
         let key = words.first().map(|word| bytes(word.clone())).unwrap_or_default();
         let has_end = words.len() > 1 && !key.is_empty();
@@ -92,7 +93,7 @@ impl Reach {
         if key.is_empty() {
             if words.len() > 1 {
                 let remedy = "Give the first key of the range, or leave out its end";
-                ignored::report(context.personality, "the end of a range has no effect after an empty key", remedy)?;
+                ignored::report(personality, "the end of a range has no effect after an empty key", remedy)?;
             }
             return Ok((open(), if self.prefix || self.from_key { open() } else { Bytes::new() }));
         }
@@ -156,7 +157,7 @@ async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(),
     let kind = text(kind);
     let perm_type = Type::from_str_name(&kind.to_ascii_uppercase())
         .ok_or_else(|| CliError::bad_args(format!("invalid permission type: {kind}")))?;
-    let (key, range_end) = reach.range(context, &args[2..])?;
+    let (key, range_end) = reach.range(context.personality, &args[2..])?;
     let session = context.session()?;
     let perm = Some(Permission { perm_type: perm_type.into(), key, range_end });
     let request = AuthRoleGrantPermissionRequest { name: name.clone(), perm };
@@ -169,7 +170,7 @@ async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<()
         return Err(CliError::bad_args("role revoke-permission command requires role name and key [endkey] as its argument"));
     };
     let name = key::name(name)?;
-    let (key, range_end) = reach.range(context, &args[1..])?;
+    let (key, range_end) = reach.range(context.personality, &args[1..])?;
     let session = context.session()?;
     let request = AuthRoleRevokePermissionRequest { role: name.clone(), key, range_end: range_end.clone() };
     let header = call!(session.client, AtMostOnce, auth.role_revoke_permission(request)).await?.header;
@@ -189,7 +190,7 @@ mod tests {
 
     fn range(words: &[&str], prefix: bool, from_key: bool) -> Result<(Bytes, Bytes), String> {
         let words: Vec<OsString> = words.iter().map(OsString::from).collect();
-        Reach { prefix, from_key }.range(&words).map_err(|error| error.to_string())
+        Reach { prefix, from_key }.range(Personality::Etcdctl, &words).map_err(|error| error.to_string())
     }
 
     #[test]
