@@ -13,7 +13,7 @@ use super::{
     error::{Result, damaged},
     export::{Rows, write_rows},
     import::compact_revision,
-    inspect::{records, revision_of, rows_of},
+    inspect::{records, revision_of, revision_of_file, rows_of},
     saved_tree::SavedTree,
 };
 use quorate_storage::{
