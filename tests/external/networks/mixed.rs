@@ -69,26 +69,24 @@ fn member_behind_one_way_firewall_serves() {
         network.run(async || {
             let mut scenario = Scenario::start_by_address(network, 3, &[]).await;
             for (what, is_inbound) in [("no member can connect to m3", true), ("m3 can connect to no member", false)] {
-                network.set_rule(Rule { refuses_peers: true, ..Rule::default() }, |from, to| {
-                    2 == if is_inbound { to } else { from }
-                });
-                // The firewall does not end existing connections.
-                scenario.cluster.members[2].kill();
-                scenario.step("m3 is down", &[0, 1]).await;
-                scenario.restart(2);
-                scenario.step(what, &[0, 1, 2]).await;
-                scenario.lead(2).await;
-                scenario.step("m3 leads", &[0, 1, 2]).await;
-                // A leader of etcd that has no streams drops many messages, also that of a handover.
-                network.heal();
-                scenario.lead(0).await;
+                for (leader, restarted) in [(0, 2), (2, 0)] {
+                    // A leader of etcd that has no streams drops many messages, also that of a handover.
+                    network.heal();
+                    scenario.lead(leader).await;
+                    let firewall = Rule { refuses_peers: true, ..Rule::default() };
+                    network.set_rule(firewall, |from, to| 2 == if is_inbound { to } else { from });
+                    // The firewall does not end existing connections.
+                    scenario.cluster.members[restarted].kill();
+                    scenario.step("a follower is down", &[leader, 1]).await;
+                    scenario.restart(restarted);
+                    scenario.step(&format!("{what}, and m{} leads", leader + 1), &[0, 1, 2]).await;
+                }
             }
             scenario.finish().await;
         });
     });
 }
 
-/// Regression: a member that could not be called counted as etcd for ever.
 #[test]
 fn migration_is_finished_behind_one_way_firewall() {
     let mut network = network(3, ETCD_RELEASES[2], vec![0, 1]);
