@@ -55,8 +55,8 @@ fn client_of(cluster: &Cluster, args: &[impl AsRef<str>]) -> tokio::process::Com
 
 /// Returns the arguments of the first command in backticks that begins with `quorate` and `beginning`.
 pub fn advised(text: &str, beginning: &str) -> Vec<String> {
-    let commands = text.split('`').filter_map(|part| part.strip_prefix("quorate "));
-    let found = commands.into_iter().find(|command| command.starts_with(beginning));
+    let mut commands = text.split('`').filter_map(|part| part.strip_prefix("quorate "));
+    let found = commands.find(|command| command.starts_with(beginning));
     found.unwrap_or_else(|| panic!("`{beginning}` is not advised: {text}")).split(' ').map(str::to_owned).collect()
 }
 

@@ -19,7 +19,11 @@ use quorate_storage::{
 };
 
 use crate::common::{
-    Clients, Cluster, Member, ServerCommand, auth, blocking::quorate, command, http, migration::text, put, wait_until,
+    Clients, Cluster, Member, ServerCommand, auth,
+    blocking::{make_dir, quorate},
+    command, http,
+    migration::text,
+    put, wait_until,
 };
 
 const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
@@ -319,15 +323,24 @@ async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
     let mut cluster = start_partly_restored(1).await;
     let log = cluster.members[2].ready().await.unwrap_err();
     assert!(log.contains("restore every member from the same file"), "{log}");
+    let snapshot = cluster.dir().join("snapshot");
+    for member in &mut cluster.members {
+        member.kill();
+        fs::remove_dir_all(&member.data_dir).unwrap();
+        make_dir(&["snapshot", "restore", text(&snapshot)], member);
+    }
+    cluster.members.iter_mut().for_each(Member::start);
+    cluster.all_ready().await.unwrap();
+    assert_eq!(run(&cluster, &["get", "k", "--print-value-only"]).await, "v\n");
 }
 
 /// Starts empty founders and then `restored` members with the key `k`, three in all. Waits for the first.
 async fn start_partly_restored(restored: usize) -> Cluster {
     let source = Cluster::single().await;
-    let snapshot = source.dir().join("snapshot");
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    let snapshot = cluster.dir().join("snapshot");
     put(&mut source.clients().await, "k", "v").await;
     quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &source.members[0].endpoint()]);
-    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let members = &mut cluster.members;
     members[..3 - restored].iter_mut().for_each(Member::start);
     wait_until("the founder has begun", async || members[0].data_dir.join("member/identity").exists()).await;

@@ -126,7 +126,8 @@ async fn only_member_in_etcd_mode_is_salvaged_and_clients_notice_the_loss() {
     put(&mut cluster.clients().await, "lost", "a-right-value").await;
     write_value(&cluster).await;
     let member = &mut cluster.members[0];
-    let (data_dir, before) = (member.data_dir.clone(), revision(member).await);
+    let data_dir = member.data_dir.clone();
+    let before = revision(member).await;
     member.terminate().await;
     falsify(&data_dir.join(DATABASE), "a-right-value", "a-wrong-value");
     assert!(refusal(member).await.contains("`quorate recover salvage`"));
@@ -256,7 +257,8 @@ async fn import_and_recovery_name_their_flag_for_a_separate_log() {
 #[tokio::test]
 async fn log_of_etcd_is_named_or_its_database_is_restored() {
     let mut cluster = on_etcds_files(&[]);
-    let (log, copy) = (cluster.dir().join("wal"), cluster.dir().join("copy"));
+    let log = cluster.dir().join("wal");
+    let copy = cluster.dir().join("copy");
     let member = &mut cluster.members[0];
     fs::copy(member.data_dir.join(DATABASE), &copy).unwrap();
     fs::rename(member.data_dir.join("member/wal"), &log).unwrap();
@@ -299,7 +301,8 @@ async fn member_whose_database_of_etcd_is_lost_is_replaced() {
 async fn files_of_both_programs_are_accepted_when_those_of_one_are_moved_away() {
     let mut cluster = Cluster::single().await;
     write_value(&cluster).await;
-    let (backup, own) = (cluster.dir().join("backup"), cluster.dir().join("own"));
+    let backup = cluster.dir().join("backup");
+    let own = cluster.dir().join("own");
     step(&cluster, &["snapshot", "save", text(&backup)]).await;
     let member = &mut cluster.members[0];
     member.kill();
@@ -307,6 +310,43 @@ async fn files_of_both_programs_are_accepted_when_those_of_one_are_moved_away() 
     fs::copy(&backup, member.data_dir.join(DATABASE)).unwrap();
     assert!(refusal(member).await.contains("move the files of one of them away"));
     fs::rename(&own, member.data_dir.join(DATABASE)).unwrap();
+    member.restart().await;
+    assert_serves_value(member).await;
+}
+
+#[tokio::test]
+async fn restored_state_is_accepted_with_its_whole_folder() {
+    let mut cluster = Cluster::single().await;
+    write_value(&cluster).await;
+    let backup = cluster.dir().join("backup");
+    step(&cluster, &["snapshot", "save", text(&backup)]).await;
+    let member = &mut cluster.members[0];
+    member.kill();
+    let identity = member.data_dir.join("member/identity");
+    let old_identity = fs::read(&identity).unwrap();
+    let restore = |member: &Member| {
+        fs::remove_dir_all(member.data_dir.join("member")).unwrap();
+        make_dir(&["snapshot", "restore", text(&backup), "--initial-cluster-token=other"], member);
+    };
+    restore(member);
+    fs::write(&identity, old_identity).unwrap();
+    assert!(refusal(member).await.contains("replace the whole folder `member`"));
+    restore(member);
+    member.restart().await;
+    assert_serves_value(member).await;
+}
+
+#[tokio::test]
+async fn member_starts_when_the_second_log_is_moved_away() {
+    let (mut cluster, mut other) = tokio::join!(Cluster::single(), Cluster::single());
+    write_value(&cluster).await;
+    other.members[0].kill();
+    let log = other.members[0].data_dir.join("member/wal");
+    let member = &mut cluster.members[0];
+    member.kill();
+    member.add_flags(&[&format!("--wal-dir={}", log.display())]);
+    assert!(refusal(member).await.contains("move away the one that does not belong to this member's data"));
+    fs::remove_dir_all(log).unwrap();
     member.restart().await;
     assert_serves_value(member).await;
 }

@@ -4,7 +4,7 @@ use quorate_proto::etcdserverpb::DeleteRangeRequest;
 
 use super::data_dir::on_etcds_files;
 use crate::common::{
-    Clients, Cluster,
+    Clients, Cluster, LONG_ELECTION_TIMEOUT,
     migration::{text, value_sizes_around_pages},
     remedies::step,
     storage::{NO_SPACE, alarms, compact_all, put_op, txn},
@@ -14,7 +14,7 @@ use crate::common::{
 const QUOTA_BYTES: usize = 3_000_000;
 
 async fn start() -> Cluster {
-    let mut cluster = on_etcds_files(&[&format!("--quota-backend-bytes={QUOTA_BYTES}")]);
+    let mut cluster = on_etcds_files(&[&format!("--quota-backend-bytes={QUOTA_BYTES}"), LONG_ELECTION_TIMEOUT]);
     cluster.members[0].restart().await;
     cluster
 }
