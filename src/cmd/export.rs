@@ -79,7 +79,7 @@ impl Args {
         let Some(path) = &self.file else {
             let mut scan = Scan::start(client, with_prefix(&prefix, self.rev)).await?;
             let tree = Tree::of_prefix(client, &prefix, scan.revision()).await?;
-            io::stdout().write_all(directory_lines(&tree).as_bytes())?;
+            io::stdout().write_all(directory_lines(&tree, &prefix).as_bytes())?;
             return self.copy(&mut scan, &mut |kvs| Ok(io::stdout().write_all(lines(kvs, &tree).as_bytes())?)).await;
         };
         let Checkpoint { keys, revision, .. } = progress::until_signal(Box::pin(self.write_file(client, &prefix, path)))
@@ -117,7 +117,7 @@ impl Args {
         let tree = Tree::of_prefix(client, prefix, state.revision).await?;
         let mut file = open(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
         if state.bytes == 0 {
-            let text = directory_lines(&tree);
+            let text = directory_lines(&tree, prefix);
             file.write_all(text.as_bytes()).and_then(|()| file.sync_data()).map_err(CliError::of_file(&partial))?;
             state.bytes = text.len() as u64;
         }
@@ -186,8 +186,14 @@ fn open(path: &Path, valid: u64) -> io::Result<File> {
     Ok(file)
 }
 
-fn directory_lines(tree: &Tree) -> String {
-    tree.directories.iter().fold(String::new(), |text, (key, ttl)| text + &with_ttl(json!({"directory": lossless(key)}), *ttl))
+fn directory_lines(tree: &Tree, prefix: &[u8]) -> String {
+    tree.directories.iter().fold(String::new(), |text, (key, ttl)| {
+        let mut line = json!({"directory": lossless(key)});
+        if !key.starts_with(prefix) {
+            line["partial"] = true.into();
+        }
+        text + &with_ttl(line, *ttl)
+    })
 }
 
 fn with_ttl(mut line: Value, ttl: Option<u64>) -> String {

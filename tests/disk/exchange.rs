@@ -51,7 +51,7 @@ fn write_etcds_files(paths: &DataPaths) {
 /// Does what a start does. Returns the ids, the log and a digest of the state.
 fn start(paths: &DataPaths) -> ((u64, u64), LogState, Vec<LogEntry>, impl PartialEq + std::fmt::Debug + use<>) {
     if needs_conversion(paths).unwrap() {
-        convert(EtcdMember::open(&Source::Member(paths.clone())).unwrap(), paths, "m", &mut |_, _| {}).unwrap();
+        convert(EtcdMember::open(&Source::Member(paths.clone())).unwrap(), paths, "m", None, &mut |_, _| {}).unwrap();
     }
     let config = ServerConfig { data_dir: paths.data_dir.clone(), wal_dir: paths.wal_dir.clone(), ..ServerConfig::default() };
     let opened = open_member(&config, FileSizes::default()).unwrap();

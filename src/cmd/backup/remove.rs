@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use quorate_backup::{Catalog, Error, History, StretchKind, now};
+use quorate_backup::{Catalog, Error, History, Store, StretchKind, format_time, now};
 
 use super::source::parse_history_id;
 use crate::cmd::support::{
@@ -29,6 +29,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "ID", value_parser = parse_history_id)]
     history: u64,
 
+    /// Keep the history, and release only its dead ends, of which `backup restore` warns
+    #[arg(long)]
+    dead_ends: bool,
+
     /// Do not ask; without a terminal, nothing is deleted unless this is given
     #[arg(long)]
     yes: bool,
@@ -41,23 +45,52 @@ impl Args {
         let catalog = Catalog::read(&store).await?;
         let histories = catalog.histories();
         let history = histories.iter().find(|history| history.id == self.history).ok_or(Error::NoHistory(self.history))?;
-        let stretches = catalog.stretches();
-        if !stretches.iter().any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id) {
-            let error = CliError::new(Kind::Unmet, "no other history can be restored, so nothing was deleted");
-            return Err(error.hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
-        }
-        let is_recent = |other: &&History| (now() - other.times[1]).abs() < RUNNING_MILLIS;
-        if histories.iter().rfind(is_recent) == Some(history) {
-            let error = CliError::new(Kind::Unmet, "`quorate backup run` may still write this history, so nothing was deleted");
-            return Err(error.hint("Stop that process, and run this command again after a minute."));
-        }
-        note(format_args!("history {history}"));
-        let is_confirmed = self.yes || (io::stdin().is_terminal() && confirm("Delete it permanently?")?);
-        if !is_confirmed {
-            return Err(CliError::new(Kind::Unmet, "nothing was deleted").hint("Give --yes to delete this history."));
-        }
-        let count = store.remove_history(&catalog, history.id).await?;
+        let count = if self.dead_ends {
+            self.remove_dead_ends(&store, &catalog, history).await?
+        } else {
+            check_is_spare(&catalog, &histories, history)?;
+            note(format_args!("history {history}"));
+            self.ask()?;
+            store.remove_history(&catalog, history.id).await?
+        };
         let id = format!("{:x}", history.id);
         output.result(&format!("Deleted {count} objects of history {id}"), row!["history" => id.clone(), "objects" => count])
     }
+
+    async fn remove_dead_ends(&self, store: &Store, catalog: &Catalog, history: &History) -> Result<usize, CliError> {
+        let mut ends = catalog.dead_ends(history);
+        // The later moments may still begin with its snapshot.
+        ends.retain(|end| Some(end.ended) < history.snapshot_time);
+        if ends.is_empty() {
+            let error = CliError::new(Kind::Unmet, "this history has no dead end before its newest snapshot");
+            return Err(error.hint("A restart of `quorate backup run` saves a new snapshot."));
+        }
+        for end in &ends {
+            note(format_args!("dead end at revision {} of {}", end.last, format_time(end.ended)));
+        }
+        self.ask()?;
+        Ok(store.remove_dead_ends(catalog, &ends).await?)
+    }
+
+    fn ask(&self) -> Result<(), CliError> {
+        if self.yes || (io::stdin().is_terminal() && confirm("Delete that permanently?")?) {
+            return Ok(());
+        }
+        Err(CliError::new(Kind::Unmet, "nothing was deleted").hint("Give --yes to delete that."))
+    }
+}
+
+/// Refuses the only history that can be restored, and the one that is being written.
+fn check_is_spare(catalog: &Catalog, histories: &[History], history: &History) -> Result<(), CliError> {
+    let stretches = catalog.stretches();
+    if !stretches.iter().any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id) {
+        let error = CliError::new(Kind::Unmet, "no other history can be restored, so nothing was deleted");
+        return Err(error.hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
+    }
+    let is_recent = |other: &&History| (now() - other.times[1]).abs() < RUNNING_MILLIS;
+    if histories.iter().rfind(is_recent) == Some(history) {
+        let error = CliError::new(Kind::Unmet, "`quorate backup run` may still write this history, so nothing was deleted");
+        return Err(error.hint("Stop that process, and run this command again after a minute."));
+    }
+    Ok(())
 }

@@ -29,14 +29,14 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     findings.extend(view.members.iter().filter_map(|member| unhealthy_member(view, member)));
     if !members.is_empty() {
         let checks = [
-            ("links", links),
-            ("versions", versions(members)),
-            ("lag", lag(view, members)),
+            ("links", Some(links)),
+            ("versions", Some(versions(members))),
+            ("lag", Some(lag(view, members))),
             ("hashes", hashes(view, members)),
-            ("alarms", alarms(view)),
-            ("clocks", clocks(members)),
+            ("alarms", Some(alarms(view))),
+            ("clocks", Some(clocks(members))),
         ];
-        findings.extend(checks.map(|(check, verdict)| verdict.of(check, None)));
+        findings.extend(checks.into_iter().filter_map(|(check, verdict)| Some(verdict?.of(check, None))));
         findings.extend(unhashed_etcd(members));
     }
     findings
@@ -169,7 +169,7 @@ fn lag(view: &View, members: &[Facts]) -> Verdict {
     }
 }
 
-fn hashes(view: &View, members: &[Facts]) -> Verdict {
+fn hashes(view: &View, members: &[Facts]) -> Option<Verdict> {
     const DIFFERS: &str = "Save a snapshot of each member. Then replace the one that differs from the majority.";
     let answers = members.iter().filter_map(|member| Some((&member.name, member.hash.as_ref()?)));
     let hashes: Vec<_> = answers.clone().filter_map(|(name, hash)| Some((name, hash.as_ref().ok()?))).collect();
@@ -178,33 +178,37 @@ fn hashes(view: &View, members: &[Facts]) -> Verdict {
     let distinct: BTreeSet<_> = hashes.iter().map(|(_, hash)| (hash.compact_revision, hash.hash)).collect();
     if distinct.len() > compactions.len() {
         let each: Vec<_> = hashes.iter().map(|(name, hash)| format!("{name} has {}", hash.hash)).collect();
-        return Verdict::ok(format!("the data differs at revision {}: {}", hashes[0].1.hash_revision, each.join(", ")))
-            .critical_if(true, DIFFERS);
+        return Some(
+            Verdict::ok(format!("the data differs at revision {}: {}", hashes[0].1.hash_revision, each.join(", ")))
+                .critical_if(true, DIFFERS),
+        );
     }
     if let Some((name, Err(error))) =
         answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("DataLoss")))
     {
-        return Verdict::ok(format!("{name}: {error}")).critical_if(
+        return Some(Verdict::ok(format!("{name}: {error}")).critical_if(
             true,
             "Its data is damaged. Run `quorate member repair NAME`, or in etcd mode `quorate member replace`.",
-        );
+        ));
     }
     if let Some((name, _)) = answers.clone().find(|(_, hash)| hash.as_ref().is_err_and(|error| error.contains("future revision")))
     {
-        return Verdict::ok(format!("the data differs: {name} lacks a revision that another member has"))
-            .critical_if(true, DIFFERS);
+        return Some(
+            Verdict::ok(format!("the data differs: {name} lacks a revision that another member has")).critical_if(true, DIFFERS),
+        );
     }
     if let Some(failure) = answers.into_iter().find_map(|(name, hash)| Some(format!("{name}: {}", hash.as_ref().err()?))) {
-        return Verdict::unknown(&failure, "Run again when all voters are healthy, as a user with the role root.");
+        return Some(Verdict::unknown(&failure, "Run again when all voters are healthy, as a user with the role root."));
     }
-    match hashes[..] {
-        [] | [_] if members.iter().any(|member| member.is_hash_too_long) => Verdict::ok("no two voters were compared"),
+    Some(match hashes[..] {
+        // `unhashed_etcd` explains that no two voters were compared.
+        [] | [_] if members.iter().any(|member| member.is_hash_too_long) => return None,
         [] => Verdict::unknown("no voter was asked", "Run without --skip-hash."),
         [_] if view.tally().voters > 1 => Verdict::unknown("only one voter answers", "Run again when the others are back."),
         [_] => Verdict::ok("there is no second voter to compare with"),
         _ if compactions.len() > 1 => Verdict::unknown("the members have different compact revisions", "Run again."),
         [(_, first), ..] => Verdict::ok(format!("{} voters agree at revision {}", hashes.len(), first.hash_revision)),
-    }
+    })
 }
 
 /// Names the members of etcd that were not asked for their hashes.

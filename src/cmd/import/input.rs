@@ -22,6 +22,8 @@ pub(super) struct Line {
     /// For a directory, only the key is set. It ends with a slash.
     pub put: PutRequest,
     pub is_directory: bool,
+    /// Whether it is a directory above the exported prefix, so that the input lacks some of its nodes.
+    pub is_partial: bool,
     /// When it expires, in milliseconds since 1970.
     pub ttl: Option<u64>,
 }
@@ -72,7 +74,8 @@ fn parse(line: &[u8]) -> Result<Line, String> {
         if !key.strip_suffix(b"/").is_some_and(tree::is_path) {
             return Err(r#""directory" must be a path with a final slash, such as "/a/b/""#.into());
         }
-        return Ok(Line { put: PutRequest { key, ..Default::default() }, is_directory: true, ttl });
+        let is_partial = record["partial"] == true;
+        return Ok(Line { put: PutRequest { key, ..Default::default() }, is_directory: true, is_partial, ttl });
     }
     let key = Some(field("key")?).filter(|key| !key.is_empty()).ok_or("the key is empty")?;
     let lease = match &record["lease"] {
@@ -83,5 +86,5 @@ fn parse(line: &[u8]) -> Result<Line, String> {
         return Err(r#"a key with "expires_millis" must be a path, such as "/a/b""#.into());
     }
     let put = PutRequest { key: key.into(), value: field("value")?.into(), lease, ..Default::default() };
-    Ok(Line { put, is_directory: false, ttl })
+    Ok(Line { put, is_directory: false, is_partial: false, ttl })
 }

@@ -225,7 +225,7 @@ impl Import<'_> {
         for line in batch {
             let key = line.put.key.clone();
             let own = line.ttl;
-            let Some(Line { ttl, .. }) = self.with_final_ttl(line) else {
+            let Some(Line { ttl, is_partial, .. }) = self.with_final_ttl(line) else {
                 self.directories.add_inherited(&key, own);
                 continue;
             };
@@ -243,6 +243,8 @@ impl Import<'_> {
                 None => ttl.is_some() && tree::has_keys(self.client, &key).await?,
             };
             match self.args.existing {
+                // Its other keys are not part of the input, so --existing does not cover them.
+                _ if differs && is_partial => self.directories.add_inherited(&key, ttl),
                 Existing::Fail if differs => return Err(exists(format!("{} exists with another TTL", quote(&key)))),
                 Existing::Skip if differs => self.directories.add_inherited(&key, ttl),
                 _ => {

@@ -136,10 +136,11 @@ fn explain(wanted: &Restore, Restored { data_revision, revision, seen_revision, 
         _ if is_raised && wanted.bump_revision == 0 => note(format_args!(
             "raised revision {data_revision} above all that clients have seen, and compacted the history; --keep-revision prevents that"
         )),
-        _ if is_snapshot && !is_raised => note(
-            "Warning: clients that have seen later revisions will not notice this restore; \
-             for Kubernetes and other watchers, give --bump-revision 1000000000 --mark-compacted",
-        ),
+        _ if is_snapshot && !is_raised => note(format_args!(
+            "Warning: clients that have seen later revisions will not notice this restore; for Kubernetes and other \
+             watchers, give --bump-revision {} --mark-compacted, with the same number for each member",
+            quorate_backup::revision_above(*revision) - revision
+        )),
         _ => {}
     }
 }

@@ -11,7 +11,15 @@ use super::support::{
     personality::Personality,
 };
 use quorate_proto::etcdserverpb::TxnRequest;
-use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::{
+    io::{self, BufRead, BufReader, IsTerminal},
+    sync::mpsc,
+    thread,
+    time::Duration,
+};
+
+/// How long to wait for the end of the input. A script may keep it open until it has the result.
+const END_WAIT: Duration = Duration::from_secs(1);
 
 /// Run operations in one transaction
 ///
@@ -39,7 +47,7 @@ impl Args {
         let request = read(&mut input, self.interactive, context.personality)?;
         // A person, or a script for etcdctl, may wait for the result before it ends the input.
         let reads_to_end = context.personality == Personality::Quorate && !self.interactive && !io::stdin().is_terminal();
-        let has_more = if reads_to_end { has_text(input)? } else { has_text(input.buffer())? };
+        let has_more = if reads_to_end { has_text_soon(input)? } else { has_text(input.buffer())? };
         if has_more {
             let remedy = "Write one transaction, with no empty line inside a block";
             ignored::report(context.personality, "the lines after the third block have no effect", remedy)?;
@@ -77,6 +85,17 @@ fn read(input: &mut dyn BufRead, interactive: bool, personality: Personality) ->
 fn has_text(input: impl BufRead) -> Result<bool, CliError> {
     let first = input.bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace));
     Ok(first.transpose().map_err(|error| CliError::caused(Kind::InvalidInput, error))?.is_some())
+}
+
+/// Like [`has_text`], but input that arrives after [`END_WAIT`] does not count.
+fn has_text_soon(input: BufReader<io::Stdin>) -> Result<bool, CliError> {
+    if has_text(input.buffer())? {
+        return Ok(true);
+    }
+    let (sender, receiver) = mpsc::channel();
+    // A read cannot be cancelled. The thread ends with the input or with the process.
+    thread::spawn(move || sender.send(has_text(input)));
+    receiver.recv_timeout(END_WAIT).unwrap_or(Ok(false))
 }
 
 /// Reads the lines before the next empty line.

@@ -77,7 +77,7 @@ type Successors<'a> = HashMap<(u64, u64), Vec<&'a Object>>;
 pub(crate) struct Goal {
     pub moment: Moment,
     pub revision: i64,
-    pub time: Millis,
+    time: Millis,
 }
 
 /// The objects for a goal: a snapshot, and the first `count` segments of its chain.
@@ -92,6 +92,30 @@ pub(crate) struct Plan {
 impl Catalog {
     /// Lists the store. Other files in it are ignored.
     pub async fn read(store: &Store) -> Result<Self> {
+        let first = Self::list(store).await?;
+        if !store.is_atomic() {
+            return Ok(first);
+        }
+        Ok(Self::list(store).await?.up_to(&first))
+    }
+
+    /// Leaves out the segments after those of an earlier listing.
+    ///
+    /// A folder is listed in any order, so a listing may have a new segment without the one before it. The next
+    /// listing has all that precede it.
+    pub(crate) fn up_to(mut self, earlier: &Self) -> Self {
+        let mut ends = HashMap::new();
+        for Object { run, number, .. } in &earlier.segments {
+            for (id, end) in [(run.id, number + 1), (run.parent, run.fork)] {
+                let known = ends.entry(id).or_insert(0);
+                *known = end.max(*known);
+            }
+        }
+        self.segments.retain(|segment| ends.get(&segment.run.id).is_some_and(|end| segment.number < *end));
+        self.sorted()
+    }
+
+    async fn list(store: &Store) -> Result<Self> {
         let mut catalog = Self::default();
         let add = |name: &str, bytes| match Object::parse(name) {
             Some(object) => {

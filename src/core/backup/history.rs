@@ -57,6 +57,13 @@ impl Catalog {
         self.histories().into_iter().filter(|history| history.continued_by.is_none()).collect()
     }
 
+    /// Returns the last segments of the dead ends of a history. Each has its own snapshot, which prunes keep.
+    pub fn dead_ends(&self, history: &History) -> Vec<&Object> {
+        let is_over = |end: &Object| end.run.history == history.id && end.ended + UNRECORDED_MILLIS_MAX < history.times[1];
+        let has_snapshot = |end: &Object| self.snapshots.iter().any(|snapshot| snapshot.run.id == end.run.id);
+        self.run_ends().into_iter().filter(|end| is_over(end) && has_snapshot(end)).collect()
+    }
+
     /// Returns the last segment of each run that no other run has continued, in the histories that no other one continues.
     pub(crate) fn run_ends(&self) -> Vec<&Object> {
         let distinct: HashSet<_> = self.distinct_histories().iter().map(|history| history.id).collect();

@@ -50,7 +50,7 @@ pub use error::Error;
 pub use history::History;
 pub use object::{Millis, Object, format_time, now};
 pub use quorate_state::etcd::Users;
-pub use reader::{Backup, HistoryChoice};
+pub use reader::{Backup, HistoryChoice, revision_above};
 pub use recorder::{EventDigest, Recorder};
 pub use replay::Rebuilt;
 pub use segment::{Hash, Lease, Poll};

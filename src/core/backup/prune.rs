@@ -28,6 +28,11 @@ impl Store {
         self.delete_all(catalog.objects().chain(&catalog.incomplete).filter(|object| object.run.history == history)).await
     }
 
+    /// Deletes the snapshots of these [dead ends](Catalog::dead_ends), and returns their number. Prunes then delete the rest.
+    pub async fn remove_dead_ends(&self, catalog: &Catalog, ends: &[&Object]) -> Result<usize> {
+        self.delete_all(catalog.snapshots.iter().filter(|snapshot| ends.iter().any(|end| end.run.id == snapshot.run.id))).await
+    }
+
     async fn delete_all(&self, objects: impl Iterator<Item = &Object>) -> Result<usize> {
         let (snapshots, segments): (Vec<Object>, Vec<Object>) = objects.partition(|object| object.is_snapshot);
         let count = snapshots.len() + segments.len();

@@ -13,7 +13,7 @@ use quorate_proto::mvccpb::Event;
 use quorate_state::etcd::Raise;
 
 use crate::{
-    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan, UNRECORDED_MILLIS_MAX},
+    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Goal, Moment, Plan},
     encryption::SecretKeys,
     error::{Error, Result},
     history::History,
@@ -31,6 +31,9 @@ const DOWNLOADS_AT_A_TIME: usize = 16;
 const LOOK_AHEAD_MILLIS: Millis = 30 * 60 * 1000;
 /// What etcd 3.7's guide to disaster recovery adds to a revision. It covers a week of 1,500 writes a second.
 const REVISION_MARGIN: i64 = 1_000_000_000;
+/// The clock of [`revision_above`] begins on 1 January 2026, and has 100 ticks in a millisecond.
+const REVISION_EPOCH: Millis = 1_767_225_600_000;
+const REVISIONS_PER_MILLI: i64 = 100;
 /// Enough of an object to try the keys.
 const HEADER_BYTES: u64 = 1 << 16;
 
@@ -143,12 +146,12 @@ impl<'a> Backup<'a> {
     /// [`Error::SeveralHistories`] asks for [`Backup::choose`].
     pub async fn rebuild(mut self, moment: Moment) -> Result<Rebuilt> {
         if moment == Moment::Newest {
-            self.choose_only_history()?;
+            let history = self.choose_only_history()?;
+            self.warn_of_dead_ends(&history);
         }
         let goal = self.goal(moment)?;
         self.check_unique(&goal).await?;
-        self.warn_of_dead_ends(&goal);
-        let purpose = Purpose::Restore(raise_above(self.seen_revision, now()));
+        let purpose = Purpose::Restore(Raise { seen: self.seen_revision, to: revision_above(self.seen_revision) });
         let mut failure: Option<Error> = None;
         loop {
             let Some(plan) = self.catalog.plan(&goal) else {
@@ -196,13 +199,14 @@ impl<'a> Backup<'a> {
     }
 
     /// Warns if the newest moment may lack what another process has recorded in its history.
-    fn warn_of_dead_ends(&self, goal: &Goal) {
-        let is_older = |end: &&Object| goal.moment == Moment::Newest && end.ended + UNRECORDED_MILLIS_MAX < goal.time;
-        for end in self.catalog.run_ends().into_iter().filter(is_older).filter(|end| self.catalog.can_restore(end)) {
+    fn warn_of_dead_ends(&self, history: &History) {
+        for end in self.catalog.dead_ends(history) {
             (self.warn)(format!(
-                "another process has recorded up to revision {}; if the cluster was restored since, only --at {} has that data",
+                "a process has recorded a dead end at revision {}; if the cluster was restored since, only --at {} has that \
+                 data, and otherwise `backup remove --history {:x} --dead-ends` deletes it",
                 end.last,
-                format_time(end.ended)
+                format_time(end.ended),
+                history.id
             ));
         }
     }
@@ -309,13 +313,13 @@ impl<'a> Backup<'a> {
     }
 }
 
-/// Chooses the first revision of a restored cluster: the time in microseconds since 1970.
+/// Chooses the first revision of a restored cluster, whose clients have seen at least the revision `seen`.
 ///
-/// Clients may have seen revisions that the backup lacks, also those of an earlier restore. No cluster makes a million
-/// revisions a second, so the time is above them all. The margin is for a wrong clock.
-fn raise_above(seen: i64, now: Millis) -> Raise {
-    let micros = now * 1000;
-    Raise { seen, to: if micros > seen { micros } else { seen.saturating_add(REVISION_MARGIN) } }
+/// They may have seen many more, also those of an earlier restore. So it is the reading of a clock that runs faster than
+/// any cluster's revision. That has at most 14 digits until 2057: lua-cjson 2.1 rounds longer numbers in requests.
+pub fn revision_above(seen: i64) -> i64 {
+    let clock = (now() - REVISION_EPOCH) * REVISIONS_PER_MILLI;
+    if clock > seen { clock } else { seen.saturating_add(REVISION_MARGIN) }
 }
 
 fn is_from_future(object: &Object) -> bool {

@@ -213,6 +213,7 @@ fn prune_keeps_a_run_whose_end_no_other_run_has_seen() {
         objects.push(Object { is_snapshot: true, ..objects[4] });
         let catalog = catalog([objects, second.clone()].concat());
         let deleted = |id| catalog.unneeded(30_000).filter(|object| object.run.id == id).count();
+        assert_eq!(catalog.dead_ends(&catalog.histories()[0]).len(), usize::from(is_kept));
         assert_eq!((deleted(1), deleted(2)), (4, if is_kept { 0 } else { second.len() }));
     }
 }
@@ -224,6 +225,14 @@ fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
     let catalog = catalog([old, new].concat());
     assert!(!is_restorable(&catalog, 5000));
     assert!(catalog.stretches().iter().any(|it| (it.kind, it.times) == (StretchKind::WithoutTimes, [4000, 7000])));
+}
+
+#[test]
+fn segments_that_appear_during_a_listing_leave_no_hole() {
+    let objects = run(Run::default(), &[(2, 10), (3, 20), (4, 30), (5, 40), (6, 50)]);
+    let listing = |places: &[usize]| catalog(places.iter().map(|place| objects[*place]));
+    let joined = listing(&[0, 1, 2, 3, 5]).up_to(&listing(&[0, 1, 3]));
+    assert_eq!(joined.segments, objects[1..=3]);
 }
 
 #[test]

@@ -48,7 +48,8 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
             logged = now();
         }
     };
-    run_blocking(move || convert(etcd, &paths, &name, &mut progress)).await?;
+    let quota_bytes = u64::try_from(config.quota_bytes()).ok();
+    run_blocking(move || convert(etcd, &paths, &name, quota_bytes, &mut progress)).await?;
     let kept = kept_etcd_files(&config.data_dir);
     tracing::info!(took = ?(now() - began), kept = %kept.display(), "converted the files of etcd; the hashes agree");
     Ok(())

@@ -63,12 +63,12 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
     let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
-    let LastRun { peers, is_etcd_mode, .. } = LastRun::read(&config.data_dir);
+    let LastRun { own_peer_urls, peers, is_etcd_mode, .. } = LastRun::read(&config.data_dir);
     if is_etcd_mode {
         return Err(ServeError::DamagedInEtcdMode {
             id: identity.member_id,
             name: config.name.clone(),
-            peer_urls: config.initial_advertise_peer_urls.clone(),
+            peer_urls: own_peer_urls,
             reason,
         });
     }

@@ -342,7 +342,7 @@ fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLi
         request_bytes_max: config.max_request_bytes,
         txn_ops_max: config.max_txn_ops,
         unread_bytes_max: unread_bytes_max(config),
-        quota_bytes: if config.quota_backend_bytes == 0 { limits::QUOTA_BYTES_DEFAULT } else { config.quota_backend_bytes },
+        quota_bytes: config.quota_bytes(),
         lease_ttl_secs_min: config.lease_ttl_secs_min(),
         lease_checkpoints: config.lease_checkpoint,
         request_timeout,

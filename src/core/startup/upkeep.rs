@@ -102,9 +102,10 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
 }
 
 fn last_run(server: &ServerHandle) -> LastRun {
-    let others = server.members().into_iter().filter(|member| member.id != server.identity.member_id);
+    let (own, others): (Vec<_>, Vec<_>) = server.members().into_iter().partition(|member| member.id == server.identity.member_id);
     LastRun {
-        peers: others.map(|member| (member.id, member.peer_urls)).collect(),
+        own_peer_urls: own.into_iter().flat_map(|member| member.peer_urls).collect(),
+        peers: others.into_iter().map(|member| (member.id, member.peer_urls)).collect(),
         quota_bytes: server.limits.quota_bytes,
         is_etcd_mode: server.state.is_etcd_mode(),
     }

@@ -206,6 +206,11 @@ async fn volume_and_address_of_newer_objects_are_spared() {
         assert_eq!(all_keys(&mut clients).await, before);
     }
 
+    put(&mut clients, claim, "k8s:enc:claim").await;
+    assert!(undo(&backup, &cluster, &["--kubernetes-namespace=shop", &rev]).await.1.contains("and its volume"));
+    let elsewhere = ["--into-cluster", "--prefix=/registry/", "--kubernetes-prefix=/other", &rev];
+    assert!(undo(&backup, &cluster, &elsewhere).await.1.contains("as --kubernetes-prefix"));
+
     // The operator has detached the claim.
     put(&mut clients, claim, object("claim", None)).await;
     let (code, printed) = undo(&backup, &cluster, &["--kubernetes-namespace=shop", &rev, "--delete-added"]).await;

@@ -146,7 +146,7 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     let unsaved = put(&mut cluster.clients().await, "k", "unsaved").await;
     let printed = backup.run("restore", &[&rev, "--snapshot-file=first.db"]).await.unwrap();
     let bump: i64 = printed.split(' ').skip_while(|word| *word != "--bump-revision").nth(1).unwrap().parse().unwrap();
-    assert!(moment + bump > unsaved, "{printed}");
+    assert!(moment + bump > unsaved && (moment + bump).to_string().len() <= 14, "{printed}");
     let file = backup.path("first.db");
     for (flags, expected, message) in [
         (&["--keep-revision"][..], moment, "wrote revision"),

@@ -67,7 +67,11 @@ async fn damaged_member_in_etcd_mode_is_replaced_and_the_mode_stays() {
     let mut cluster = in_etcd_mode(3).await;
     write_value(&cluster).await;
     damage(&mut cluster.members[0]).await;
+    // An established member does not use this flag, so it may be stale.
+    let real_url = format!("--initial-advertise-peer-urls={}", cluster.members[0].peer_url());
+    cluster.members[0].add_flags(&["--initial-advertise-peer-urls=http://127.0.0.1:1"]);
     let log = refusal(&mut cluster.members[0]).await;
+    cluster.members[0].add_flags(&[&real_url]);
     let command = advised(&log, "member replace");
     assert!(!log.contains("migrate finish") && !log.contains("member repair"), "{log}");
     // A supervisor starts it again.

@@ -6,7 +6,7 @@ use crate::{
         Cluster,
         backup::{Backup, objects},
         command::output,
-        header_revision, put, range_all,
+        header_revision, http, put, range_all,
         storage::{compact_all, run},
     },
     snapshots::restored,
@@ -151,4 +151,21 @@ async fn later_key_with_the_name_of_a_record_stays_a_key() {
     let (restored, copy) = restore(&backup, &[]).await;
     assert_eq!(copy.nodes("").await, Client::of(&cluster.members[0]).nodes("").await);
     assert_eq!(range_all(&mut restored.clients().await).await.unwrap().count, 2);
+}
+
+#[tokio::test]
+async fn undo_gives_no_ttl_to_a_directory_with_keys_that_it_keeps() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let client = Client::of(&cluster.members[0]);
+    client.put_all(&[("/d", "dir=true&ttl=1000"), ("/d/old", "value=1")]).await;
+    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    client.put_all(&[("/d", "dir=true&prevExist=true"), ("/d/added", "value=1")]).await;
+    let has_ttl =
+        async |path: &str| http::get(&cluster.endpoints()[0], &format!("/v2/keys{path}")).await.1["node"]["ttl"].is_number();
+
+    undo(&backup, &cluster, &["--prefix=/d/"]).await;
+    assert!(!has_ttl("/d").await);
+    undo(&backup, &cluster, &["--prefix=/d/", "--delete-added"]).await;
+    assert!(has_ttl("/d").await);
 }

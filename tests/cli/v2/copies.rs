@@ -107,10 +107,11 @@ async fn import_gives_no_ttl_to_a_directory_with_other_keys() {
     let to = Client::of(&target.members[0]);
     put(&mut target.clients().await, "/app/session/other", "kept").await;
     let path = export(&source, "/app/session/sub/").await;
-    assert!(run(&target, &format!("import {path}")).await.unwrap_err().contains("exists with another TTL"));
-    run(&target, &format!("import {path} --existing=skip")).await.unwrap();
-    assert_eq!(expiration(&to, "/app/session").await, None);
-    assert_eq!(expiration(&to, "/app/session/sub/a").await, expiration(&from, "/app/session").await);
+    for existing in ["overwrite", "skip", "fail"] {
+        run(&target, &format!("import {path} --existing={existing}")).await.unwrap();
+        assert_eq!(expiration(&to, "/app/session").await, None);
+        assert_eq!(expiration(&to, "/app/session/sub/a").await, expiration(&from, "/app/session").await);
+    }
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Members and commands of Quorate do not disturb the members that still run etcd.
 
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, CompactionRequest, alarm_request::AlarmAction};
+use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, CompactionRequest, MemberAddRequest, alarm_request::AlarmAction};
 
 use super::mixed::{etcd, one_beside_two};
 use crate::{
@@ -53,7 +53,7 @@ async fn large_database_of_etcd_is_hashed_only_on_request() {
         };
         for args in [&["migrate", "check"][..], &["migrate", "status"], &["doctor"]] {
             let report = report(args).await;
-            assert!(report.contains("not checked: m2, m3 (needs --hash-etcd"), "{report}");
+            assert!(report.contains("not checked: m2, m3 (needs --hash-etcd") && !report.contains("voters agree"), "{report}");
         }
         assert_eq!(hash_counts(&cluster.members[1..]).await, [0, 0]);
         let report = report(&["migrate", "status", "--hash-etcd"]).await;
@@ -81,4 +81,24 @@ async fn space_alarm_of_an_absent_etcd_stays() {
     };
     wait_until("the leader disarms its own alarm", async || !raised().await.contains(&own)).await;
     assert_eq!(raised().await, [absent]);
+}
+
+/// Regression: the member judged the size of the data by its empty directory.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_that_joins_a_large_database_asks_for_no_hash() {
+    let flags = ["--snapshot-count=10", "--snapshot-catchup-entries=5"];
+    let mut cluster = Cluster::start_with(&etcd(ETCD_RELEASES[2]).await, 1, &flags).await;
+    let mut clients = cluster.clients().await;
+    for i in 0..50 {
+        put(&mut clients, format!("k{i}"), vec![b'v'; if i < 18 { 1 << 20 } else { 1 }]).await;
+    }
+    let add = MemberAddRequest { peer_ur_ls: vec![cluster.add_extra_member("m2").peer_url()], is_learner: true };
+    clients.cluster.member_add(add).await.unwrap();
+    let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
+    let new = &mut cluster.members[1];
+    new.set_command(ServerCommand::under_test());
+    new.set_initial_cluster(&all.join(","), "existing");
+    new.restart().await;
+    wait_until("the first check has ended", async || new.log_text().contains("initial corruption check")).await;
+    assert_eq!(hash_counts(&cluster.members[..1]).await, [0]);
 }

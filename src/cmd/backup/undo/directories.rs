@@ -2,7 +2,7 @@
 //!
 //! - As for leases, only whether a node has a TTL is compared. So a refresh since the moment stays.
 //! - A TTL that is written back ends at its original time. A node whose TTL has ended is left as it is now.
-//! - A directory above the prefix is created if it is missing. Otherwise the restored nodes inherit its TTL.
+//! - A directory gets no TTL if it has nodes that stay as they are. The restored nodes then inherit that TTL.
 
 use bytes::Bytes;
 use quorate_backup::Rebuilt;
@@ -16,7 +16,9 @@ use crate::cmd::support::{
     error::{CliError, note},
     gotext::quote,
     keys::{
-        requests::BATCH_KEYS_MAX,
+        backup_keys::BackupKeys,
+        requests::{BATCH_KEYS_MAX, with_prefix},
+        scan::Scan,
         tree::{self, ExpiringDirectories, Tree},
     },
 };
@@ -41,6 +43,7 @@ impl TreeUndo {
     pub(super) async fn compare(
         client: &Client,
         rebuilt: &Rebuilt,
+        keys: &BackupKeys,
         prefix: &Bytes,
         deletes_added: bool,
     ) -> Result<Self, CliError> {
@@ -49,7 +52,16 @@ impl TreeUndo {
         let present = Tree::of_prefix(client, prefix, 0).await?;
         let mut plan = Self { saved, present, ..Self::default() };
         for (key, ttl) in plan.saved.directories.clone() {
-            plan.compare_directory(client, key, ttl, prefix).await?;
+            if !plan.has_other_ttl(&key, ttl) {
+                continue;
+            }
+            // A new TTL of a directory would also delete the nodes in it that are not restored.
+            let has_other_nodes = if key.starts_with(prefix) {
+                ttl.is_some() && !deletes_added && plan.has_added_nodes(client, &key, keys).await?
+            } else {
+                tree::has_keys(client, &key).await?
+            };
+            plan.restore_directory(key, ttl, has_other_nodes);
         }
         if plan.present.is_unsupported {
             plan.leave_out_directories()?;
@@ -103,21 +115,34 @@ impl TreeUndo {
         write(client, &self.removals).await
     }
 
-    async fn compare_directory(&mut self, client: &Client, key: Bytes, own: Option<u64>, prefix: &[u8]) -> Result<(), CliError> {
-        let now = self.present.directories.get(&key).copied();
-        if now.is_some_and(|now| now.is_some() == own.is_some()) {
-            return Ok(());
+    /// Whether a directory of the moment is missing, or differs in having a TTL.
+    fn has_other_ttl(&self, directory: &Bytes, own: Option<u64>) -> bool {
+        self.present.directories.get(directory).is_none_or(|now| now.is_some() != own.is_some())
+    }
+
+    /// Whether a directory has a key or a directory that the moment lacks.
+    async fn has_added_nodes(&self, client: &Client, directory: &Bytes, keys: &BackupKeys) -> Result<bool, CliError> {
+        let mut inner = self.present.directories.keys().filter(|key| key.starts_with(directory));
+        if inner.any(|key| !self.saved.directories.contains_key(key)) {
+            return Ok(true);
         }
+        let mut scan = Scan::start(client, with_prefix(directory, 0)).await?;
+        while let Some(kv) = scan.next().await? {
+            if keys.get(&kv.key)?.is_none() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn restore_directory(&mut self, key: Bytes, own: Option<u64>, has_other_nodes: bool) {
         let ttl = self.expiring.ttl(&key, own);
-        // A new TTL of a directory above the prefix would delete keys that are not restored.
-        let holds_other_keys = !key.starts_with(prefix) && tree::has_keys(client, &key).await?;
-        if holds_other_keys || self.expiring.has_expired(&key, own) {
+        if has_other_nodes || self.expiring.has_expired(&key, own) {
             self.expiring.add_inherited(&key, ttl);
-        } else if now != Some(ttl) {
+        } else if self.present.directories.get(&key) != Some(&ttl) {
             self.expiring.add_copied(&key, ttl);
             self.changes.push(tree::entry(Action::Set, key, ttl));
         }
-        Ok(())
     }
 
     /// Prepares for a cluster that has no directories and TTLs.

@@ -35,7 +35,14 @@ impl Hazards<'_> {
         if deleted.is_empty() {
             return Ok(());
         }
-        let mut claims = self.read_owned(&Selection::Prefix(self.folder("persistentvolumeclaims/"))).await?;
+        let (mut claims, opaque_claims) = self.read_objects(&Selection::Prefix(self.folder("persistentvolumeclaims/"))).await?;
+        for claim in &opaque_claims {
+            let may_own_it =
+                |key: &&&Bytes| objects::namespace_of(key) == objects::namespace_of(claim) && objects::may_own_others(key);
+            if let Some(owner) = deleted.iter().find(may_own_it) {
+                return Err(volume_at_risk(claim, owner, rerun));
+            }
+        }
         claims.retain(|claim| !claim.owner_uids.is_empty());
         if claims.is_empty() {
             return Ok(());
@@ -43,7 +50,7 @@ impl Hazards<'_> {
         // A prefix may have an owner without the objects between it and the claim.
         let everything = Selection::Prefix(self.root.clone());
         let scope = if matches!(self.selection, Selection::Namespace(_)) { self.selection } else { &everything };
-        let present = self.read_owned(scope).await?;
+        let (present, _) = self.read_objects(scope).await?;
         let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
         let readable: HashSet<_> = present.iter().map(|object| &object.key).collect();
         let opaque = deleted.iter().copied().find(|key| !readable.contains(key) && objects::may_own_others(key));
@@ -95,17 +102,22 @@ impl Hazards<'_> {
         Ok(taken.len() as u64)
     }
 
-    /// Reads the uids and owners of the selected objects. Opaque ones are left out.
-    async fn read_owned(&self, selection: &Selection) -> Result<Vec<Owned>, CliError> {
+    /// Reads the selected objects. Returns the readable ones with their owners, and the keys of the opaque ones.
+    async fn read_objects(&self, selection: &Selection) -> Result<(Vec<Owned>, Vec<Bytes>), CliError> {
         let mut scan = Scan::start(self.client, with_prefix(selection.prefix(), 0)).await?;
-        let mut objects = Vec::new();
+        let mut readable = Vec::new();
+        let mut opaque = Vec::new();
         while selection.next_key(&mut scan).await?.is_some()
             && let Some(kv) = scan.next().await?
         {
-            // A copy of the key, so that the page of the scan is not kept.
-            objects.extend(Object::decode(&kv.value).map(|object| object.owned(Bytes::copy_from_slice(&kv.key))));
+            // A copy, so that the page of the scan is not kept.
+            let key = Bytes::copy_from_slice(&kv.key);
+            match Object::decode(&kv.value) {
+                Some(object) => readable.push(object.owned(key)),
+                None => opaque.push(key),
+            }
         }
-        Ok(objects)
+        Ok((readable, opaque))
     }
 
     fn folder(&self, name: &str) -> Bytes {

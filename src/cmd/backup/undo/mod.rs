@@ -67,7 +67,7 @@ impl Undo {
     pub(super) async fn run(self, session: &Session, rebuilt: Rebuilt) -> Result<(), CliError> {
         let keys = BackupKeys::read_matching(&path_of(&rebuilt.file), &|key| self.selection.contains(key))?;
         let tree = match &self.selection {
-            Selection::Prefix(prefix) => TreeUndo::compare(&session.client, &rebuilt, prefix, self.deletes_added).await?,
+            Selection::Prefix(prefix) => TreeUndo::compare(&session.client, &rebuilt, &keys, prefix, self.deletes_added).await?,
             // Kubernetes does not use the HTTP keys API.
             Selection::Namespace(_) => TreeUndo::default(),
         };
@@ -145,7 +145,11 @@ impl Undo {
             let is_another_object =
                 now.as_ref().zip(then.as_ref()).is_some_and(|(now, then)| objects::have_other_uids(now, then));
             let deletes = then.is_none() || is_another_object;
-            if deletes && key.starts_with(&self.kubernetes_root) && objects::is_volume_claim(&key) {
+            let deletes_object = deletes && now.as_ref().is_some_and(|now| objects::is_object(&now.value));
+            if deletes_object && key.starts_with(b"/") && !key.starts_with(&self.kubernetes_root) {
+                return Err(outside_root(&key, &self.kubernetes_root));
+            }
+            if deletes_object && objects::is_volume_claim(&key) {
                 skipped.claims.push(quote(&key));
                 continue;
             }
@@ -220,6 +224,12 @@ async fn write(mut writer: Writer<'_>, changes: &[Change], count: &str, rerun: &
         return Err(CliError::new(Kind::Unmet, text).hint(format!("To see their differences, {rerun}.")));
     }
     Ok(())
+}
+
+/// The error for the deletion of an object whose claims cannot be found.
+fn outside_root(key: &[u8], root: &[u8]) -> CliError {
+    let text = format!("{} is an object of Kubernetes with a new uid, but is not below {}", quote(key), quote(root));
+    CliError::bad_args(text).hint("Give the API server's --etcd-prefix as --kubernetes-prefix. Nothing was changed.")
 }
 
 /// What is compared. A lease may have been replaced by another one.

@@ -129,7 +129,7 @@ pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Re
     let mut readable = Vec::new();
     for change in &*changes {
         let Some(saved) = keys.get(&change.key)?.filter(|saved| is_object(&saved.value)) else { continue };
-        if saved.key.rsplit(|byte| *byte == b'/').nth(1) == Some(b"namespaces") {
+        if namespace_of(&saved.key) == b"namespaces" {
             stages.insert(saved.key, Stage::Namespace);
         } else if let Some(object) = Object::decode(&saved.value) {
             readable.push(object.owned(saved.key));
@@ -163,6 +163,11 @@ fn opaque_stage(key: &[u8]) -> Stage {
         None if DEPENDENTS.contains(&resource) => Stage::OpaqueDependent,
         None => Stage::OpaqueOwner,
     }
+}
+
+/// Returns the part of a key before the object's name. Outside of namespaces, that is its resource.
+pub(super) fn namespace_of(key: &[u8]) -> &[u8] {
+    key.rsplit(|byte| *byte == b'/').nth(1).unwrap_or_default()
 }
 
 /// The key of an object in a namespace ends with `RESOURCE/NAMESPACE/NAME`.

@@ -60,7 +60,8 @@ pub(crate) async fn read(
     refuse_in_etcd_mode(&server)?;
     let check = |auth: &AuthStore, author: &Author| match &request.keys[..] {
         [] => check_prefix(auth, author, &request.prefix),
-        keys => keys.iter().try_for_each(|key| check_key(auth, author, key)),
+        // A key with a final slash may be an ordinary one. If it names a directory, `hide_forbidden` checks that.
+        keys => keys.iter().try_for_each(|key| auth.check_range(author, key, &Bytes::new())),
     };
     let caller = credentials.authorize(&server, check).await?;
     admit_short_read(&server, &credentials).await?;

@@ -50,12 +50,18 @@ pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
 /// converted, and the size of the database.
 ///
 /// # Errors
-/// If the data is damaged or the disk lacks space. The directory is still etcd's then.
-pub fn convert(etcd: EtcdMember, paths: &DataPaths, name: &str, progress: &mut dyn FnMut(u64, u64)) -> Result<(), BackupError> {
+/// If the data is damaged, the disk lacks space, or only etcd's file fits `quota_bytes`. The directory is still etcd's then.
+pub fn convert(
+    etcd: EtcdMember,
+    paths: &DataPaths,
+    name: &str,
+    quota_bytes: Option<u64>,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<(), BackupError> {
     etcd.check_space(paths, bytes_to_copy(&paths.data_dir, paths.wal_dir.as_deref())?)?;
     let dir = DataDir::begin_conversion(&paths.data_dir, paths.wal_dir.as_deref())?;
     let mut fill = || {
-        let state = write_state(&etcd, &dir, progress)?;
+        let state = write_state(&etcd, &dir, quota_bytes, progress)?;
         write_log(&etcd, &dir)?;
         dir.set_identity(etcd.log.cluster_id, etcd.log.member_id, name)?;
         Ok::<_, BackupError>(state)
@@ -66,12 +72,22 @@ pub fn convert(etcd: EtcdMember, paths: &DataPaths, name: &str, progress: &mut d
 }
 
 /// Writes a new state file, compares its hash with that of the database, and syncs it.
-fn write_state(etcd: &EtcdMember, dir: &DataDir, progress: &mut dyn FnMut(u64, u64)) -> Result<PathBuf, BackupError> {
+fn write_state(
+    etcd: &EtcdMember,
+    dir: &DataDir,
+    quota_bytes: Option<u64>,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<PathBuf, BackupError> {
     let (path, total) = (dir.new_state_path(), etcd.database.bytes());
     let state: Arc<dyn Durable> = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
     import_member(&etcd.database, (&etcd.members, etcd.log.start), &state, &mut |bytes| progress(bytes, total))
         .map_err(at(&etcd.path))?;
+    // The quota counts pages of 4 KiB, and etcd may have had larger ones. An alarm would stop the writes of all members.
+    let charged = state.sizes()?.charged;
+    if let Some(quota) = quota_bytes.filter(|quota| total < *quota && charged >= *quota) {
+        return Err(BackupError::OverQuota { charged, quota });
+    }
     drop(state);
     file.sync_all().map_err(io_at(&path))?;
     Ok(path)

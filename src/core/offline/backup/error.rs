@@ -43,6 +43,11 @@ pub enum BackupError {
     NothingReceived { path: String },
     #[error("the log in {path} has entries that etcd cannot take over; start the cluster once more, and stop it with SIGTERM")]
     NeedsCleanStop { path: String },
+    #[error(
+        "the data counts as {charged} bytes in quorate, and the space quota is {quota}; the directory is still etcd's. Give a higher \
+         --quota-backend-bytes to all members"
+    )]
+    OverQuota { charged: u64, quota: u64 },
     #[error("{path} is used by a running server; stop it first")]
     InUse { path: String },
     #[error("{path} has no storage version; run etcd 3.5 on it first")]

@@ -74,7 +74,7 @@ struct Answer {
 impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it differs.
     pub(crate) async fn at_start(&self) -> Option<String> {
-        let scope = self.changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START);
+        let scope = self.changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START).await;
         let limit = if matches!(scope, HashScope::History(_)) { WHOLE_AT_START_WITHIN } else { AT_START_WITHIN };
         match self.server.clock.timeout(limit, self.compare(scope)).await {
             Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.server.identity.member_id) => {
@@ -107,7 +107,7 @@ impl Comparison {
         loop {
             self.server.clock.sleep(interval).await;
             let (current, compact) = (store.current_revision(), store.compact_revision());
-            let is_checked = self.is_responsible() && self.check(self.changes_after(checked)).await;
+            let is_checked = self.is_responsible() && self.check(self.changes_after(checked).await).await;
             has_changes_of_etcd &= !is_checked && self.is_responsible();
             if !has_changes_of_etcd {
                 // A new leader repeats the last interval, which its predecessor may have missed.
@@ -159,12 +159,22 @@ impl Comparison {
 
     /// Returns the smallest scope that has the changes after `revision`, and that all members can hash.
     /// If there is too much data for that, the scope leaves out the members of etcd.
-    fn changes_after(&self, revision: i64) -> HashScope {
+    async fn changes_after(&self, revision: i64) -> HashScope {
         let store = &self.server.state.store;
-        if self.has_etcd() && self.server.flush.disk_sizes().charged <= ETCD_HASH_BYTES_MAX {
+        if self.has_etcd() && self.is_small_for_etcd().await {
             return HashScope::History(store.current_revision());
         }
         HashScope::Changes { after: revision.max(store.compact_revision()).max(0), to: store.current_revision() }
+    }
+
+    /// Whether etcd hashes this much data quickly. It measures, because the published size lags behind a received snapshot.
+    async fn is_small_for_etcd(&self) -> bool {
+        let backend = self.server.state.store.backend();
+        let unflushed = backend.unflushed_bytes() as u64;
+        let state = backend.state();
+        // If the disk fails, the next flush reports that.
+        let sizes = tokio::task::spawn_blocking(move || state.durable.sizes()).await;
+        matches!(sizes, Ok(Ok(sizes)) if sizes.charged + unflushed <= ETCD_HASH_BYTES_MAX)
     }
 
     /// Raises alarms for differences. Returns whether a quorum has answered, and all answers agree.

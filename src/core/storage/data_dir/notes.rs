@@ -13,7 +13,10 @@ use super::{
 
 /// What a start must know about the last run, even if the state is unreadable.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct LastRun {
+    /// The peer URLs under which the cluster knows this member. Its flags may name others.
+    pub own_peer_urls: Vec<String>,
     /// Ids and peer URLs of the other members.
     pub peers: Vec<(u64, Vec<String>)>,
     pub quota_bytes: i64,
