@@ -223,7 +223,7 @@ pub enum BootstrapError {
 impl ServerConfig {
     /// The space quota in force, in bytes. A negative number means no limit.
     pub(crate) fn quota_bytes(&self) -> i64 {
-        if self.quota_backend_bytes == 0 { crate::limits::QUOTA_BYTES_DEFAULT } else { self.quota_backend_bytes }
+        if self.quota_backend_bytes == 0 { limits::QUOTA_BYTES_DEFAULT } else { self.quota_backend_bytes }
     }
 
     /// Returns whether a member or an etcd has used the data directory. Then the `initial_*` fields are ignored.

@@ -15,7 +15,7 @@ use super::support::{context::Context, error::CliError};
 pub(crate) enum Verb {
     Run(run::Args),
     List(list::Args),
-    Restore(restore::Args),
+    Restore(Box<restore::Args>),
     Verify(verify::Args),
     Remove(remove::Args),
 }

@@ -51,7 +51,7 @@ async fn deleted_namespace_comes_back_alone_and_owners_first() {
         ("/registry/services/specs/shop/web".into(), object("service", None)),
         ("/registry/services/endpoints/shop/web".into(), object("endpoints", None)),
     ]);
-    let mut foreign = Vec::from_iter((0..300).map(|i| format!("/registry/pods/aaa/web-{i}")));
+    let mut foreign: Vec<_> = (0..300).map(|i| format!("/registry/pods/aaa/web-{i}")).collect();
     foreign.extend(
         [
             "pods/shop2/web",
