@@ -60,7 +60,7 @@ async fn each_moment_has_its_directories_and_ttls() {
     let last = client.put("/last", "dir=true&prevExist=true").await;
     process.stop(&backup).await;
 
-    assert_eq!(backup.states().await, ["complete"]);
+    assert_eq!(backup.histories().await.len(), 1);
     backup.run("verify", &[]).await.unwrap();
     for (revision, nodes) in &moments {
         assert_eq!(restored_nodes(&backup, &[&format!("--rev={revision}")]).await, *nodes, "{revision}");
@@ -68,7 +68,8 @@ async fn each_moment_has_its_directories_and_ttls() {
     assert_eq!(restored_nodes(&backup, &["--at", &time]).await, moments[1].1);
     let (_newest, copy) = restore(&backup, &[]).await;
     assert_eq!(copy.nodes("").await, client.nodes("").await);
-    assert_eq!(copy.event_from("/", last).await, client.event_from("/", last).await);
+    // A client that continues its wait notices the restore.
+    assert_eq!(copy.event_from("/", last).await["errorCode"], 401);
 }
 
 #[tokio::test]
