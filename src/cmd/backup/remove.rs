@@ -59,11 +59,10 @@ impl Args {
 
     async fn remove_dead_ends(&self, store: &Store, catalog: &Catalog, history: &History) -> Result<usize, CliError> {
         let mut ends = catalog.dead_ends(history);
-        // The later moments may still begin with its snapshot.
-        ends.retain(|end| Some(end.ended) < history.snapshot_time);
+        ends.retain(|end| catalog.can_release(history, end));
         if ends.is_empty() {
-            let error = CliError::new(Kind::Unmet, "this history has no dead end before its newest snapshot");
-            return Err(error.hint("A restart of `quorate backup run` saves a new snapshot."));
+            let error = CliError::new(Kind::Unmet, "this history has no dead end, or other moments still need its snapshots");
+            return Err(error.hint("Run the command again when the dead end is older than --keep and --snapshot-every together."));
         }
         for end in &ends {
             note(format_args!("dead end at revision {} of {}", end.last, format_time(end.ended)));

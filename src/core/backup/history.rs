@@ -64,6 +64,14 @@ impl Catalog {
         self.run_ends().into_iter().filter(|end| is_over(end) && has_snapshot(end)).collect()
     }
 
+    /// Whether the moments of a history need no snapshot of this dead end's run, except for those of the dead end itself.
+    ///
+    /// The run may also have the moments before a fork, until they are pruned.
+    pub fn can_release(&self, history: &History, end: &Object) -> bool {
+        let is_first_of_child = |segment: &Object| segment.run.parent == end.run.id && segment.number == segment.run.fork;
+        Some(end.ended) < history.snapshot_time && !self.segments.iter().any(is_first_of_child)
+    }
+
     /// Returns the last segment of each run that no other run has continued, in the histories that no other one continues.
     pub(crate) fn run_ends(&self) -> Vec<&Object> {
         let distinct: HashSet<_> = self.distinct_histories().iter().map(|history| history.id).collect();

@@ -228,6 +228,22 @@ fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
 }
 
 #[test]
+fn dead_end_with_the_moments_before_a_fork_is_released_only_after_their_prune() {
+    let first = Run { id: 1, history: 1, ..Run::default() };
+    let mut objects = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 9000), (4, 9010), (5, 20_000)]);
+    objects.push(Object { is_snapshot: true, ..objects[3] });
+    objects.extend(run(first, &[(2, 10), (3, 20), (4, 30)]));
+    let can_release = |catalog: &Catalog| {
+        let history = catalog.histories()[0];
+        catalog.can_release(&history, catalog.dead_ends(&history)[0])
+    };
+    let before = catalog(objects.clone());
+    assert!(!can_release(&before));
+    let unneeded: Vec<_> = before.unneeded(30_000).copied().collect();
+    assert!(can_release(&catalog(objects.into_iter().filter(|object| !unneeded.contains(object)))));
+}
+
+#[test]
 fn segments_that_appear_during_a_listing_leave_no_hole() {
     let objects = run(Run::default(), &[(2, 10), (3, 20), (4, 30), (5, 40), (6, 50)]);
     let listing = |places: &[usize]| catalog(places.iter().map(|place| objects[*place]));

@@ -15,7 +15,7 @@ pub struct Draw {
     pub revision: i64,
     /// The last compact revision.
     pub compact: i64,
-    /// Whether ranges may have unknown sort options, which etcd 3.5 does not check.
+    /// Whether ranges may have unknown sort options. Only the comparison with etcd 3.7 has them.
     pub has_unknown_sorts: bool,
     keys: Vec<Vec<u8>>,
 }

@@ -159,14 +159,15 @@ async fn undo_gives_no_ttl_to_a_directory_with_keys_that_it_keeps() {
     let cluster = Cluster::single().await;
     let backup = Backup::local();
     let client = Client::of(&cluster.members[0]);
-    client.put_all(&[("/d", "dir=true&ttl=1000"), ("/d/old", "value=1")]).await;
+    client.put_all(&[("/d", "dir=true&ttl=1000"), ("/d/inner", "dir=true"), ("/d/old", "value=1")]).await;
     backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
-    client.put_all(&[("/d", "dir=true&prevExist=true"), ("/d/added", "value=1")]).await;
+    client.ask("DELETE", "/d?recursive=true", "").await;
+    put(&mut cluster.clients().await, "/d/inner/added", "1").await;
     let has_ttl =
         async |path: &str| http::get(&cluster.endpoints()[0], &format!("/v2/keys{path}")).await.1["node"]["ttl"].is_number();
 
     undo(&backup, &cluster, &["--prefix=/d/"]).await;
-    assert!(!has_ttl("/d").await);
+    assert!(!has_ttl("/d").await && !has_ttl("/d/inner").await && has_ttl("/d/old").await);
     undo(&backup, &cluster, &["--prefix=/d/", "--delete-added"]).await;
     assert!(has_ttl("/d").await);
 }

@@ -57,7 +57,8 @@ impl TreeUndo {
             }
             // A new TTL of a directory would also delete the nodes in it that are not restored.
             let has_other_nodes = if key.starts_with(prefix) {
-                ttl.is_some() && !deletes_added && plan.has_added_nodes(client, &key, keys).await?
+                let expires = plan.expiring.ttl(&key, ttl).is_some();
+                expires && !deletes_added && plan.has_added_nodes(client, &key, keys).await?
             } else {
                 tree::has_keys(client, &key).await?
             };
