@@ -15,7 +15,7 @@ pub struct Draw {
     pub revision: i64,
     /// The last compact revision.
     pub compact: i64,
-    /// Whether ranges may have unknown sort options. Only the comparison with etcd 3.7 has them.
+    /// Whether ranges may have unknown sort options. Not every comparison with etcd has them.
     pub has_unknown_sorts: bool,
     keys: Vec<Vec<u8>>,
 }

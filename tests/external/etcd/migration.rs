@@ -45,8 +45,10 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     let (etcd, etcdutl) = (ServerCommand::from_line(text(&programs.join("etcd"))), programs.join("etcdutl"));
     let mut source = Cluster::start_with(&etcd, 1, &["--bcrypt-cost=4"]).await;
     fill(&mut source.clients().await, 1).await;
-    let expected = facts(&source.members[0].endpoint()).await;
+    let mut expected = facts(&source.members[0].endpoint()).await;
     assert_eq!((expected.alarms.len(), expected.leases.len(), expected.users.len()), (1, 5, 3));
+    // A new cluster does not get the alarms of the old members.
+    expected.alarms.clear();
 
     // The directory of a killed member.
     source.members[0].kill();
@@ -107,8 +109,6 @@ async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
 async fn rewrite(mut cluster: Cluster) {
     let mut clients = cluster.clients().await;
     let token = auth::log_in(&mut clients, "root").await;
-    let disarm = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id: 7, alarm: AlarmType::Nospace.into() };
-    clients.maintenance.alarm(with_token(&token, disarm)).await.unwrap();
     let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), ..DeleteRangeRequest::default() };
     let revision = clients.kv.delete_range(with_token(&token, all)).await.unwrap().into_inner().header.unwrap().revision;
     clients.kv.compact(with_token(&token, CompactionRequest { revision, physical: true })).await.unwrap();
