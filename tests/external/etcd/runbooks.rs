@@ -261,6 +261,7 @@ async fn force_a_new_cluster() {
 /// Restores a file for a member, into the directory `to`.
 fn restore(program: &Path, file: &Path, member: &Member, to: &Path, flags: &[&str]) {
     let mut args = member.creation_flags(&["snapshot", "restore", text(file)]);
+    args.retain(|flag| !flag.starts_with("--data-dir="));
     args.extend([format!("--data-dir={}", to.display())].into_iter().chain(flags.iter().map(|&flag| flag.to_owned())));
     run(program, &args);
 }
