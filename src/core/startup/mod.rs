@@ -199,8 +199,9 @@ async fn update_peers(config: ServerConfig, server: ServerHandle, outbox: Arc<Ou
     let own = server.identity.member_id;
     while server.state.members.read().get(own).is_none() {
         if let Some(found) = joining::find_peers(&config, server.identity).await {
-            let members = server.state.members.read();
-            outbox.set_peers(peers_of(&members, own, &found));
+            // `set_peers` reads the members too. With this lock held, it would wait for a writer that waits for this lock.
+            let peers = peers_of(&server.state.members.read(), own, &found);
+            outbox.set_peers(peers);
         }
         tokio::time::sleep(PEERS_RETRY_INTERVAL).await;
     }
